@@ -87,10 +87,14 @@ class ReleasedCommandsTest {
                 json("ls");
                 json("get", "a/c.txt", home.resolve("target").toString());
                 json("view", "a/", home.resolve("view").toString());
+                json("backup", home.resolve("backups").toString());
                 json("catch-up");
                 json("status");
                 json("stat", "a/c.txt");
-                http(node, "/", "/health", "/ready", "/metrics");
+                http(node, "/", "/health", "/ready", "/metrics", "/runbook");
+                Files.writeString(home.resolve("n1/files/a/placed.txt"), "placed");
+                json("register", "a/");
+                json("member enable-format");
                 assertThat(other.http()).isNotNull();
             }
             Files.delete(home.resolve("n1/files/a/c.txt"));

@@ -21,11 +21,11 @@ class ReleasedApiTest {
     void everyReleasedTypeIsStillPartOfTheApi() throws Exception {
         ApiSignatures present = new ApiSignatures(CLASSES);
         Path released = ReleasedList.DIRECTORY.resolve("api.jar");
+
+        assertThat(present.names()).containsAll(names(released));
         if (ReleasedList.isUpdate()) {
             present.write(released);
         }
-
-        assertThat(present.names()).containsAll(names(released));
     }
 
     @Test

@@ -26,9 +26,6 @@ public final class ReleasedList {
     /** Checks that {@code present} has every line of the released list {@code name}. More lines are fine. */
     public static void assertStillHasAll(String name, Collection<String> present) throws IOException {
         Path file = DIRECTORY.resolve(name);
-        if (isUpdate()) {
-            Files.write(file, new TreeSet<>(present));
-        }
         List<String> missing = new ArrayList<>(Files.readAllLines(file));
         assertThat(missing).isNotEmpty();
         missing.removeAll(present);
@@ -38,5 +35,8 @@ public final class ReleasedList {
                                 + " meaning, and add the new one beside it. CONTRIBUTING.md, 'What was released stays', has the rules",
                         name)
                 .isEmpty();
+        if (isUpdate()) {
+            Files.write(file, new TreeSet<>(present));
+        }
     }
 }
