@@ -202,7 +202,7 @@ final class Collector {
         for (String partial : partials) {
             if (!isMissing.test(partial) && receiving.add(partial)) {
                 try {
-                    kept.deletePartial(partial);
+                    disk.delete(Names.inPartial(partial));
                 } catch (StorageException e) {
                     log.failure(LOG, "cannot delete {}/{}; will retry", Names.PARTIAL, partial, e);
                 } finally {
@@ -216,8 +216,8 @@ final class Collector {
     private List<String> partials() throws StorageException {
         List<String> partials = new ArrayList<>();
         for (String name : disk.list(Names.PARTIAL)) {
-            // Some files may have been published since the directory was listed.
-            boolean isWhole = kept.isWholePartial(name) || disk.isFree(Names.inPartial(name));
+            // Some files may have become whole since the directory was listed.
+            boolean isWhole = disk.isFree(Names.inPartial(name));
             if (!isWhole && !receiving.contains(name) && Names.isOwn(Names.PARTIAL, name)) {
                 partials.add(name);
             }
@@ -241,7 +241,6 @@ final class Collector {
             }
             DeletedFile deleted = journal.deleted().get(file.name());
             if (deleted != null && deleted.at().isAfter(old)) {
-                keepForRestore(file);
                 restorable.add(file);
                 bytes += countedBytes(file.sizeBytes());
             } else if (delete(file, round)) {
@@ -281,15 +280,6 @@ final class Collector {
     /** The most that the deletion of this file can free. Even a file of one byte takes a block of the disk. */
     private static long diskBytes(Kept file) {
         return file.sizeBytes() + BLOCK_BYTES;
-    }
-
-    /** A failure must not stop the collection: on a full disk, the collection makes the room that the rename needs. */
-    private void keepForRestore(Kept file) {
-        try {
-            kept.keepForRestore(file);
-        } catch (StorageException e) {
-            log.failure(LOG, "cannot move {} to {}; will retry", file.place(), Names.KEPT, e);
-        }
     }
 
     private Instant deletedAt(Kept file) {

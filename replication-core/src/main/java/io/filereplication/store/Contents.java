@@ -51,7 +51,7 @@ final class Contents {
     Presence look(FileEntry entry) throws StorageException {
         FilePath path = entry.path();
         PublishedFile known = journal.get(path);
-        if (known == null && disk.isFree(path.value())) {
+        if (known == null && !disk.mayBeFile(path.value())) {
             return Presence.ABSENT;
         }
         Seen seen = look(path, known);
@@ -280,7 +280,7 @@ final class Contents {
     PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256) throws StorageException {
         Hashed found = null;
         // Operators may delete kept files to free space.
-        try (Disk.Reader in = kept.read(file)) {
+        try (Disk.Reader in = disk.read(file.place())) {
             boolean isVerified = in != null && in.stamp().equals(file.stamp());
             PrefixDigests known = isVerified ? digests.find(sha256, file.sizeBytes()) : null;
             if (known != null) {

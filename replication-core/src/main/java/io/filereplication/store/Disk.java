@@ -4,6 +4,7 @@ import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,13 +30,19 @@ public interface Disk extends AutoCloseable {
         return look(name) == null;
     }
 
+    /** Returns false if no file has this name. Even cheaper than {@link #isFree}, but overlooks a symbolic link without a target. */
+    default boolean mayBeFile(String name) throws StorageException {
+        return !isFree(name);
+    }
+
     /**
      * Checks that files can be created, replaced and deleted at this name. Leaves no trace, so that a change of several files can be checked
      * before it begins.
      *
+     * @param writable the directories that have passed this check for the same change; the call adds its own
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if only an operator can make this possible
      */
-    default void requireChangeable(String name) throws StorageException {}
+    default void requireChangeable(String name, Set<String> writable) throws StorageException {}
 
     /** Returns true if the file has a second name (hard link). */
     boolean hasSecondName(String name) throws StorageException;
@@ -53,7 +60,7 @@ public interface Disk extends AutoCloseable {
     /**
      * Gives the file a second name, which must be free.
      *
-     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file system does not support hard links here
+     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the file system has no hard links
      */
     void link(String name, String other) throws StorageException;
 

@@ -2,12 +2,10 @@ package io.filereplication.store;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FilePath;
-import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.store.Disk.Seen;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
@@ -19,8 +17,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The whole, durable files without a published path, because they are not yet or no longer registered. They are in
- * {@code kept/}. Only a small file that was received stays in {@code partial/}, which saves a rename if it is published next.
- * It moves to {@code kept/} when anybody else relies on it.
+ * {@code kept/}.
  *
  * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it. Several
  * names share a lock.
@@ -34,8 +31,6 @@ final class KeptFiles {
     private final Disk disk;
     private final List<Lock> locks;
     private final Map<String, Kept> files = new ConcurrentHashMap<>();
-    /** Whole files in {@code partial/} whose names may not be durable. */
-    private final Set<String> newPartials = ConcurrentHashMap.newKeySet();
     /** Number of changes of names in {@code kept/}. */
     private final AtomicLong changes = new AtomicLong();
 
@@ -43,12 +38,10 @@ final class KeptFiles {
     /** Returns the present round of this node's manifest. */
     private final LongSupplier round;
 
-    /** One kept file and the number of its users. The name's lock guards the place, the round and the uses. */
+    /** One kept file and the number of its users. The name's lock guards the round and the uses. */
     static final class Kept {
         private final String name;
         private volatile long sizeBytes;
-        /** True while a received file is still in {@code partial/}. */
-        private volatile boolean isPartial;
         /** Null if the file must be hashed before use, for example because an earlier process left it. */
         private volatile @Nullable FileStamp stamp;
         /** Null if an earlier process left the file and the journal does not know it. */
@@ -64,7 +57,7 @@ final class KeptFiles {
 
         /** The name of the file below the storage root. */
         String place() {
-            return isPartial ? Names.inPartial(name) : Names.inKept(name);
+            return Names.inKept(name);
         }
 
         String name() {
@@ -145,11 +138,24 @@ final class KeptFiles {
     /** Called after a crash. Returns true if the bytes of {@code file} are still kept. They then count as verified. */
     boolean recognise(PublishedFile file) throws StorageException {
         String name = Names.of(file.entry());
-        boolean isInKept = file.isStill(disk.look(Names.inKept(name)));
-        if (!isInKept && !file.isStill(disk.look(Names.inPartial(name)))) {
+        boolean isKept = file.isStill(disk.look(Names.inKept(name))) || takeFromPartial(name, file);
+        if (isKept) {
+            put(name, file.stamp(), file.path(), !file.isDoubted());
+        }
+        return isKept;
+    }
+
+    /** Earlier builds publish small files directly from {@code partial/}, and this build must finish their last switch. */
+    private boolean takeFromPartial(String name, PublishedFile file) throws StorageException {
+        if (!file.isStill(disk.look(Names.inPartial(name)))) {
             return false;
         }
-        put(name, file.stamp(), file.path(), !file.isDoubted()).isPartial = !isInKept;
+        try {
+            rename(Names.inPartial(name), Names.inKept(name), file.stamp());
+        } catch (StorageException e) {
+            return false; // a node must start on a full disk; the puller finds the partial file later
+        }
+        changes.incrementAndGet();
         return true;
     }
 
@@ -166,16 +172,9 @@ final class KeptFiles {
         try {
             Kept file = findWhole(name);
             if (file != null) {
-                moveToKept(file);
                 disk.delete(Names.inPartial(partialName));
-            } else if (partialName.equals(name)
-                    && stamp.sizeBytes() <= PrefixDigests.CHUNK_BYTES
-                    && !files.containsKey(name)) {
-                newPartials.add(name);
-                file = put(name, stamp, path, true);
-                file.isPartial = true;
             } else {
-                disk.rename(Names.inPartial(partialName), Names.inKept(name));
+                rename(Names.inPartial(partialName), Names.inKept(name), stamp);
                 changes.incrementAndGet();
                 file = put(name, stamp, path, true);
             }
@@ -202,7 +201,6 @@ final class KeptFiles {
                 linkOnce(from, name, stamp);
                 file = put(name, stamp, path, isWhole);
             }
-            moveToKept(file);
             // The file was registered until now, so this node may have promised it, at the latest in the present round.
             file.round = round.getAsLong();
             file.uses++;
@@ -253,7 +251,7 @@ final class KeptFiles {
         }
     }
 
-    /** Like {@link #link}, for file systems without hard links. */
+    /** Like {@link #link}, for a file that cannot be linked. The file loses its old name at once. */
     Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isWhole)
             throws StorageException {
         Lock lock = lock(name);
@@ -274,34 +272,11 @@ final class KeptFiles {
         file.path = path;
         file.sizeBytes = stamp.sizeBytes();
         file.stamp = isWhole ? stamp : null;
-        file.isPartial = false;
         return file;
     }
 
-    /** The file will not get its path any more, but can be restored. Moves it to {@code kept/}, where the next process finds it. */
-    void keepForRestore(Kept file) throws StorageException {
-        Lock lock = lock(file.name);
-        try {
-            if (files.get(file.name) == file) {
-                moveToKept(file);
-            }
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Called before anybody but the publisher relies on the file. Requires the lock. */
-    private void moveToKept(Kept file) throws StorageException {
-        if (file.isPartial) {
-            rename(Names.inPartial(file.name), Names.inKept(file.name), file.stamp);
-            changes.incrementAndGet();
-            newPartials.remove(file.name);
-            file.isPartial = false;
-        }
-    }
-
     /** The rename may succeed despite an error. The file at the new name then has {@code stamp}. */
-    private void rename(String from, String to, @Nullable FileStamp stamp) throws StorageException {
+    private void rename(String from, String to, FileStamp stamp) throws StorageException {
         try {
             disk.rename(from, to);
         } catch (StorageException e) {
@@ -333,22 +308,6 @@ final class KeptFiles {
         }
     }
 
-    /** Makes the names of all kept files durable, also of those in {@code partial/}. Only one thread may call this at a time. */
-    void syncAll() throws StorageException {
-        List<String> partials = List.copyOf(newPartials);
-        if (!partials.isEmpty()) {
-            // Files that are added during the fsync must stay in the set.
-            partials.forEach(newPartials::remove);
-            try {
-                disk.sync(Names.PARTIAL);
-            } catch (StorageException e) {
-                newPartials.addAll(partials);
-                throw e;
-            }
-        }
-        sync();
-    }
-
     // Using files.
 
     /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
@@ -375,16 +334,6 @@ final class KeptFiles {
         }
     }
 
-    /** Opens the file, or returns null if it is gone. */
-    Disk.@Nullable Reader read(Kept file) throws StorageException {
-        Lock lock = lock(file.name);
-        try {
-            return disk.read(file.place());
-        } finally {
-            lock.unlock();
-        }
-    }
-
     /**
      * Promises to keep the file until the present round is over. The caller must call {@link #sync} before it tells anybody.
      *
@@ -397,7 +346,6 @@ final class KeptFiles {
             if (file == null) {
                 return NEVER;
             }
-            moveToKept(file);
             // Read the round once, because it may change between storing and returning it.
             long now = round.getAsLong();
             file.round = now;
@@ -428,8 +376,7 @@ final class KeptFiles {
     void publish(String name, PublishedFile file) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept known = files.get(name);
-            String from = known == null ? Names.inKept(name) : known.place();
+            String from = Names.inKept(name);
             try {
                 rename(from, file.path().value(), file.stamp());
             } catch (StorageException e) {
@@ -476,24 +423,6 @@ final class KeptFiles {
         } finally {
             lock.unlock();
         }
-    }
-
-    /** Deletes {@code partial/NAME} if it is not whole. The caller makes sure that nobody writes to it. */
-    void deletePartial(String name) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            if (!isWholePartial(name)) {
-                disk.delete(Names.inPartial(name));
-            }
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Returns true if {@code partial/NAME} is a whole file that was received. */
-    boolean isWholePartial(String name) {
-        Kept file = files.get(name);
-        return file != null && file.isPartial;
     }
 
     /** Returns true if this node promised the file in round {@code since} or later. */

@@ -151,7 +151,28 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
-    public void requireChangeable(String name) throws StorageException {
+    public boolean mayBeFile(String name) {
+        return Files.exists(place(name));
+    }
+
+    @Override
+    public void requireChangeable(String name, Set<String> writable) throws StorageException {
+        String directory = Names.directoryOf(name);
+        if (!writable.contains(directory)) {
+            requireWritableAbove(name);
+            writable.add(directory);
+        }
+        if (UNUSUAL.matcher(name).find() && isFree(name)) {
+            for (String segment : name.split("/", -1)) {
+                // An ordinary segment may be the name of a digest file, which must stay.
+                if (UNUSUAL.matcher(segment).find()) {
+                    tryName(segment);
+                }
+            }
+        }
+    }
+
+    private void requireWritableAbove(String name) throws StorageException {
         String above = Names.directoryOf(name);
         while (!above.isEmpty() && !Files.isDirectory(place(above))) {
             above = Names.directoryOf(above);
@@ -161,14 +182,6 @@ public final class LocalDisk implements Disk {
                     StorageException.Kind.IN_THE_WAY,
                     "This process cannot write to the directory " + place(above) + ", which blocks " + name
                             + ": give its user write permission");
-        }
-        if (UNUSUAL.matcher(name).find() && isFree(name)) {
-            for (String segment : name.split("/", -1)) {
-                // An ordinary segment may be the name of a digest file, which must stay.
-                if (UNUSUAL.matcher(segment).find()) {
-                    tryName(segment);
-                }
-            }
         }
     }
 

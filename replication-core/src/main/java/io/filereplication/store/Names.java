@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** The names of the store's own files and directories. */
 final class Names {
@@ -25,6 +26,14 @@ final class Names {
     private static final Pattern IN_KEPT = Pattern.compile(CONTENT + "|" + FOREIGN + ".*");
     private static final Pattern IN_DIGESTS = Pattern.compile("[0-9a-f]{64}");
 
+    /**
+     * The latest names, because each step between the queue and the switch asks for the same name. Needs no lock: the elements are immutable,
+     * and a lost one is computed again.
+     */
+    private static final @Nullable Named[] RECENT = new Named[4_096];
+
+    private record Named(FilePath path, Sha256 sha256, String name) {}
+
     private Names() {}
 
     /**
@@ -32,8 +41,15 @@ final class Names {
      * paths never share a file, even with equal contents.
      */
     static String of(FilePath path, Sha256 sha256) {
+        int slot = Math.floorMod(path.hashCode() ^ sha256.hashCode(), RECENT.length);
+        Named recent = RECENT[slot];
+        if (recent != null && recent.path.equals(path) && recent.sha256.equals(sha256)) {
+            return recent.name;
+        }
         byte[] digest = Sha256.newDigest().digest(path.toUtf8());
-        return sha256.hex() + "-" + HexFormat.of().formatHex(digest, 0, PATH_DIGITS / 2);
+        String name = sha256.hex() + "-" + HexFormat.of().formatHex(digest, 0, PATH_DIGITS / 2);
+        RECENT[slot] = new Named(path, sha256, name);
+        return name;
     }
 
     /** The name of the entry's content in {@code kept/} and {@code partial/}. */

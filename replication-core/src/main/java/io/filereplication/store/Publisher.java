@@ -166,7 +166,7 @@ final class Publisher {
             return null;
         }
         for (FilePath path : together ? taken : List.<FilePath>of()) {
-            disk.requireChangeable(path.value());
+            names.requireChangeable(path);
         }
         if (given.isEmpty() && taken.isEmpty()) {
             return List.of();

@@ -42,7 +42,7 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its path.
- * A small file from a peer skips {@code kept/}. Only one switch runs at a time. Published and kept files are never modified.
+ * Only one switch runs at a time. Published and kept files are never modified.
  */
 public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
@@ -133,7 +133,7 @@ public final class Store implements LocalFiles {
                     && (name.startsWith(Puts.PUT)
                             || name.startsWith(Contents.COPY)
                             || disk.hasSecondName(Names.inPartial(name)))) {
-                kept.deletePartial(name);
+                disk.delete(Names.inPartial(name));
             }
         }
         journal.deleted().keySet().removeIf(name -> kept.get(name) == null);
@@ -264,7 +264,7 @@ public final class Store implements LocalFiles {
         if (file == null || stamp == null || stamp.sizeBytes() != sizeBytes) {
             return null;
         }
-        return opened(path, kept.read(file), stamp, sha256);
+        return opened(path, disk.read(file.place()), stamp, sha256);
     }
 
     private @Nullable OpenBytes opened(FilePath path, Disk.@Nullable Reader in, FileStamp stamp, Sha256 sha256)
@@ -476,10 +476,6 @@ public final class Store implements LocalFiles {
     private void recordDeleted(List<DeletedFile> files) {
         switching.lock();
         try {
-            for (DeletedFile file : files) {
-                // Moves a small file to kept/, where the next process finds it.
-                kept.promise(Names.of(file.entry()));
-            }
             kept.sync();
             journal.deleted(files, parts.now(), manifest.appliedIndex());
         } catch (StorageException e) {

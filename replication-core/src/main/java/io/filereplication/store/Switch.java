@@ -7,6 +7,7 @@ import io.filereplication.store.Disk.Seen;
 import io.filereplication.store.KeptFiles.Kept;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -22,7 +23,7 @@ import org.slf4j.LoggerFactory;
  * One step in which some paths get a new file and others lose theirs. Published names change only in this class.
  *
  * <pre>
- *   1  link each file that loses its path into kept/, and fsync kept/ and partial/
+ *   1  link each file that loses its path into kept/, and fsync kept/
  *   2  write one journal record, and fsync it
  *   3  remove what stands in the way, make directories and fsync the directories above them
  *   4  rename the new files to their paths, and unlink the removed files
@@ -30,6 +31,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has
  * changed. After a later crash, {@link #finish} repeats steps 3 and 4.
+ *
+ * <p>Linux refuses a link to another user's file, and some file systems have no links. Such an old file is moved to {@code kept/} in step 3,
+ * so its path is empty until step 4.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -52,6 +56,8 @@ final class Switch {
     private final Set<String> emptied = new TreeSet<>((one, other) -> other.compareTo(one));
     /** Cache: true if the directory exists. */
     private final Map<String, Boolean> directories = new HashMap<>();
+    /** Cache: the directories in which this process may change names. */
+    private final Set<String> writable = new HashSet<>();
 
     Switch(Disk disk, Journal journal, KeptFiles kept, NodeLog log) {
         this(disk, journal, kept, log, (path, seen) -> {
@@ -112,7 +118,7 @@ final class Switch {
         final @Nullable PublishedFile ours;
         /** True if a new file is renamed over this one. */
         final boolean replaced;
-        /** The target in {@code kept/} if the file must be moved, because the file system does not support hard links. Otherwise null. */
+        /** The target in {@code kept/} if the file must be moved, because it cannot be linked. Otherwise null. */
         @Nullable
         String moveTo;
 
@@ -154,13 +160,18 @@ final class Switch {
             look(file, inTheWay, above);
         }
         if (isNew && !file.isThere) {
-            disk.requireChangeable(path.value());
+            requireChangeable(path);
         }
         journal.inTheWayOf(path).forEach(other -> take(other.path()));
         inTheWay.forEach(other -> old.putIfAbsent(other.name, other));
         emptied.addAll(above);
         file.replaced = journal.get(path);
         given.add(file);
+    }
+
+    /** Throws if the disk would refuse to change this path. */
+    void requireChangeable(FilePath path) throws StorageException {
+        disk.requireChangeable(path.value(), writable);
     }
 
     /** Returns true if all directories above the path exist. A file in place of a directory is added to {@code inTheWay}. */
@@ -392,7 +403,7 @@ final class Switch {
                         keptName);
             }
         }
-        kept.syncAll();
+        kept.sync();
     }
 
     // Steps 3 and 4.

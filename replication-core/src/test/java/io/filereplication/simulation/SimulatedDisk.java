@@ -8,6 +8,7 @@ import io.filereplication.store.MemoryDisk;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -127,7 +128,7 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
-    public void requireChangeable(String name) throws StorageException {
+    public void requireChangeable(String name, Set<String> writable) throws StorageException {
         if (node.isBlocked(FilePath.of(name))) {
             faults.felt(FaultKind.PATH_BLOCKED, node);
             throw new StorageException(StorageException.Kind.IN_THE_WAY, "Injected: a link blocks " + name);

@@ -19,9 +19,11 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -33,6 +35,7 @@ final class LocalDiskTest extends DiskContract {
     Path temporary;
 
     private final StoreFixture fixture = new StoreFixture();
+    private final Set<String> writable = new HashSet<>();
 
     private Path root() {
         return temporary.resolve("root");
@@ -115,11 +118,11 @@ final class LocalDiskTest extends DiskContract {
             // A registry of containers names its files after their digests, as the store names its own files.
             String digest = Names.DIGESTS + "/" + Sha256.OF_EMPTY.hex();
             disk.write(digest).close();
-            disk.requireChangeable("registry:5000/" + Sha256.OF_EMPTY.hex());
+            disk.requireChangeable("registry:5000/" + Sha256.OF_EMPTY.hex(), writable);
             assertThat(disk.delete(digest)).isTrue();
 
-            disk.requireChangeable("at 12:00/a?");
-            assertThatThrownBy(() -> disk.requireChangeable("a/" + ":".repeat(256)))
+            disk.requireChangeable("at 12:00/a?", writable);
+            assertThatThrownBy(() -> disk.requireChangeable("a/" + ":".repeat(256), writable))
                     .isInstanceOfSatisfying(
                             StorageException.class, e -> assertThat(e.kind()).isEqualTo(Kind.IN_THE_WAY));
             assertThat(disk.list(Names.DIGESTS)).isEmpty();
@@ -132,9 +135,10 @@ final class LocalDiskTest extends DiskContract {
             Path directory = Files.createDirectory(root().resolve("locked"));
             Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("r-xr-xr-x"));
             assumeThat(Files.isWritable(directory)).as("root may write anyway").isFalse();
-            assertThatThrownBy(() -> disk.requireChangeable("locked/a/b")).hasMessageContaining("write permission");
+            assertThatThrownBy(() -> disk.requireChangeable("locked/a/b", writable))
+                    .hasMessageContaining("write permission");
             Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
-            disk.requireChangeable("locked/a/b");
+            disk.requireChangeable("locked/a/b", writable);
         }
     }
 

@@ -674,7 +674,7 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized void requireChangeable(String name) throws StorageException {
+    public synchronized void requireChangeable(String name, Set<String> writable) throws StorageException {
         alive();
         if (blocked.test(name)) {
             throw new StorageException(StorageException.Kind.IN_THE_WAY, "A link blocks " + name);

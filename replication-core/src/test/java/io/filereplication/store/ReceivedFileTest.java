@@ -18,7 +18,7 @@ import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A received file waits in {@code partial/} for its path, and something else happens to it first. */
+/** A received file waits in {@code kept/} for its path, and something else happens to it first. */
 @Timeout(20)
 final class ReceivedFileTest {
     private final StoreFixture fixture = new StoreFixture();
@@ -87,6 +87,38 @@ final class ReceivedFileTest {
         restarted.close();
     }
 
+    /** Returns the disk of an earlier build that ended after the journal record, with the file still in {@code partial/}. */
+    private MemoryDisk unfinishedSwitchOfAnEarlierBuild() throws StorageException {
+        Store store = fixture.start(disk);
+        keep(store, entry, content);
+        disk.failWhen(Kind.FAILED, step -> step.startsWith("rename"));
+        store.publish(List.of(entry));
+        MemoryDisk next = disk.kill();
+        next.rename(Names.inKept(Names.of(entry)), Names.inPartial(Names.of(entry)));
+        return next;
+    }
+
+    @Test
+    void finishesTheSwitchOfAnEarlierBuild() throws Exception {
+        MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
+
+        assertThat(fixture.open(next).look(entry)).isEqualTo(LocalFiles.Presence.HERE);
+        assertThat(next.bytes("a")).isEqualTo(content);
+        assertThat(next.list(Names.PARTIAL)).isEmpty();
+    }
+
+    @Test
+    void aNodeStartsIfTheDiskRefusesToFinishTheSwitchOfAnEarlierBuild() throws Exception {
+        MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
+        next.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename"));
+        Store restarted = fixture.start(next);
+        next.failWhen(Kind.NO_ROOM, step -> false);
+
+        assertThat(restarted.look(entry)).isEqualTo(LocalFiles.Presence.ABSENT);
+        assertThat(restarted.received(entry)).isEqualTo(content.length);
+        assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
+    }
+
     /** The disk reports an error although it has renamed the file. */
     @Test
     void aPromisedFileIsPublishedAfterARenameThatOnlySeemedToFail() throws Exception {
@@ -100,8 +132,8 @@ final class ReceivedFileTest {
                 }
             }
         });
-        keep(store, entry, content);
         fails[0] = true;
+        keep(store, entry, content);
         assertThat(store.hold(List.of(entry))).containsExactly(fixture.manifest.round());
         fails[0] = false;
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
@@ -136,7 +168,7 @@ final class ReceivedFileTest {
     void aWaitingFileThatSomebodyHasDeletedIsNoLongerKept() throws Exception {
         Store store = fixture.start(disk);
         keep(store, entry, content);
-        assertThat(disk.delete(Names.inPartial(Names.of(entry)))).isTrue();
+        assertThat(disk.delete(Names.inKept(Names.of(entry)))).isTrue();
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
                 .extracting(LocalFiles.Outcome::result)
                 .containsExactly(Result.FAILED);
@@ -152,7 +184,7 @@ final class ReceivedFileTest {
         keep(store, entry, content);
         FileEntry unwanted = entry("b", content, 2);
         assertThat(store.keep(List.of(receive(store, unwanted, content)))).containsExactly(Optional.empty());
-        assertThat(disk.delete(Names.inPartial(Names.of(entry)))).isTrue();
+        assertThat(disk.delete(Names.inKept(Names.of(entry)))).isTrue();
         fixture.manifest.delete(entry.path(), 3);
         store.deregistered(List.of(entry));
         store.collect();

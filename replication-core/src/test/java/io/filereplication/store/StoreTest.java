@@ -18,6 +18,7 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
 import io.filereplication.store.LocalFiles.Opening;
@@ -34,6 +35,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -116,6 +118,21 @@ final class StoreTest {
         for (FileEntry entry : entries) {
             assertThat(served(store, entry)).isEmpty();
         }
+    }
+
+    /** More names than {@link Names} remembers, with equal paths and with equal contents. */
+    @Test
+    void differentPathsAndContentsNeverShareAName() {
+        assertThat(IntStream.range(0, 5_000)
+                        .mapToObj(i -> Names.of(FilePath.of("p" + i), Sha256.OF_EMPTY))
+                        .distinct()
+                        .count())
+                .isEqualTo(5_000);
+        assertThat(IntStream.range(0, 5_000)
+                        .mapToObj(i -> Names.of(entry("p", bytes("c" + i), 1)))
+                        .distinct()
+                        .count())
+                .isEqualTo(5_000);
     }
 
     /** Lesson 1: bytes of the right length are published only if their digest matches the entry. */

@@ -39,7 +39,11 @@ final class SwitchCrashTest {
      * Old files and then switches, each as a map from path to content. An empty content deletes the path. Content that begins with
      * {@code foreign} belongs to another program. Content that begins with {@code put} is kept before the switch.
      */
-    private record Scene(String name, Map<String, String> old, List<Map<String, String>> switches) {
+    private record Scene(String name, Map<String, String> old, List<Map<String, String>> switches, boolean hasLinks) {
+        Scene(String name, Map<String, String> old, List<Map<String, String>> switches) {
+            this(name, old, switches, true);
+        }
+
         @Override
         public String toString() {
             return name;
@@ -71,6 +75,8 @@ final class SwitchCrashTest {
                         "the same file again",
                         of("a", "old a"),
                         List.of(of("a", ""), of("a", "old a"), of("a", "new a"))),
+                new Scene("replace, remove, no links", of("a", "old a"), List.of(of("a", "new a"), of("a", "")), false),
+                new Scene("foreign file, no links", of("f", "foreign f"), List.of(of("f", "new f")), false),
                 new Scene("replace twice", of("a", "old a"), List.of(of("a", "new a"), of("a", "new a2"))));
     }
 
@@ -121,6 +127,9 @@ final class SwitchCrashTest {
         /** Publishes the old files, keeps the puts, and makes all of them durable. */
         private MemoryDisk firstDisk() throws StorageException {
             MemoryDisk disk = new MemoryDisk();
+            if (!scene.hasLinks()) {
+                disk.refuseLinks();
+            }
             StoreFixture fixture = new StoreFixture();
             Store store = fixture.start(disk);
             for (Map.Entry<String, String> file : scene.old().entrySet()) {
