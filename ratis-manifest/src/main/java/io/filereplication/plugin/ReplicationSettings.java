@@ -105,19 +105,19 @@ final class ReplicationSettings {
         take(
                 FileReplicationConfigKeys.Pull.WORKERS_KEY,
                 FileReplicationConfigKeys.Pull.workers(properties, log),
-                to::workers);
+                value -> to.workers(value).build());
         take(
                 FileReplicationConfigKeys.CatchUp.INTERVAL_KEY,
                 duration(FileReplicationConfigKeys.CatchUp.interval(properties, log)),
-                to::catchUpInterval);
+                value -> to.catchUpInterval(value).build());
         take(
                 FileReplicationConfigKeys.Scrub.INTERVAL_KEY,
                 duration(FileReplicationConfigKeys.Scrub.interval(properties, log)),
-                to::scrubInterval);
+                value -> to.scrubInterval(value).build());
         take(
                 FileReplicationConfigKeys.Scrub.RATE_KEY,
                 FileReplicationConfigKeys.Scrub.rate(properties, log).getSize(),
-                to::scrubBytesPerSecond);
+                value -> to.scrubBytesPerSecond(value).build());
         return to;
     }
 

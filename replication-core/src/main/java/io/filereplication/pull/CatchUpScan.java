@@ -4,6 +4,8 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.pull.Changes.State;
+import io.filereplication.pull.Pull.Occasion;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
@@ -17,7 +19,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * A scan compares the manifest with the disk, one page at a time. It gives superfluous files to {@link Removals}. It gives missing files to
- * the {@link PullQueue}, with one {@link MissingSearch} for small files and one for large files. A scan remembers its position, so it uses
+ * the {@link PullQueue}, with one {@link Search} for small files and one for large files. A scan remembers its position, so it uses
  * no thread while the queue is full. Requests during a scan are merged into one more scan.
  *
  * <p>After a start or an installed snapshot, the whole difference becomes one change, so readers see the old files until all new ones are
@@ -27,8 +29,8 @@ import org.slf4j.LoggerFactory;
  * <p>A scan begins on request and at intervals. It also begins soon after the queue was full, and some time after a failed pull was dropped
  * from memory.
  *
- * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the locks of the queue and of
- * {@link Readiness}. Code under the lock of this object therefore never takes those locks.
+ * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of the queue. Code
+ * under the lock of this object therefore never calls the queue.
  */
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
@@ -38,7 +40,7 @@ final class CatchUpScan {
     static final int MOST_CHANGING = 65_536;
     /** How long a node shows the old files after its start or an installed snapshot. */
     static final Duration PATIENCE = Duration.ofMinutes(1);
-
+    /** Loading a snapshot or applying a change takes only moments, so this pause does not grow. */
     private static final Duration UNSETTLED_PAUSE = Duration.ofMillis(100);
 
     private enum Phase {
@@ -51,10 +53,9 @@ final class CatchUpScan {
         FINDING_MISSING
     }
 
-    private final PullerCore core;
-    private final Removals removals;
-    private final List<MissingSearch> searches;
-    private final SerialTask lane;
+    private final Puller puller;
+    private final List<Search> searches = List.of(new Search(true), new Search(false));
+    private final SerialTask task;
 
     /** True once this process's writer session is open. Until then the manifest may be out of date. */
     private volatile boolean opened;
@@ -77,9 +78,6 @@ final class CatchUpScan {
     private int repeats;
     private boolean closed;
 
-    /** True while {@link #lookSoon} has a timer. */
-    private volatile boolean looksSoon;
-
     // Used only by the serial task.
     private Phase phase = Phase.IDLE;
     private @Nullable FilePath cursor;
@@ -94,13 +92,9 @@ final class CatchUpScan {
         }
     }
 
-    CatchUpScan(PullerCore core, Removals removals) {
-        this.core = core;
-        this.removals = removals;
-        this.searches = Stream.of(true, false)
-                .map(small -> new MissingSearch(core, small))
-                .toList();
-        this.lane = new SerialTask(core, this::step);
+    CatchUpScan(Puller puller) {
+        this.puller = puller;
+        this.task = new SerialTask(puller, this::step);
     }
 
     /** This process's writer session is open. Starts the first scan. Never blocks. */
@@ -112,17 +106,16 @@ final class CatchUpScan {
 
     private synchronized void schedulePeriodic() {
         if (!closed) {
-            periodic = core.scheduler()
-                    .schedule(core.backoff().jittered(core.config().catchUpInterval()), () -> {
-                        request();
-                        schedulePeriodic();
-                    });
+            periodic = puller.scheduler.schedule(puller.backoff.jittered(puller.config.catchUpInterval()), () -> {
+                request();
+                schedulePeriodic();
+            });
         }
     }
 
     /**
      * Requests a scan, because only the manifest knows some of the missing files. The scan starts after a short pause, which is at least as
-     * long as the last scan took. So a node that never keeps up spends at most half of a thread on scans.
+     * long as the last scan took. So a node that is always behind spends at most half of a thread on scans.
      */
     synchronized void requestSoon() {
         deferred = true;
@@ -133,9 +126,9 @@ final class CatchUpScan {
         if (closed || !deferred || scanning || soon != null) {
             return;
         }
-        Duration pause = core.backoff().jittered(core.config().initialBackoff());
+        Duration pause = puller.backoff.jittered(puller.config.initialBackoff());
         Duration rest = Duration.ofNanos(restNanos);
-        soon = core.scheduler().schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
+        soon = puller.scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
     }
 
     /** Requests a scan after a pause, because a failed pull was dropped from memory or a scan broke off. The pause grows each time. */
@@ -143,9 +136,9 @@ final class CatchUpScan {
         if (closed || repeat != null) {
             return;
         }
-        Duration pause = core.backoff()
-                .pause(core.config().initialBackoff(), core.config().maxBackoff(), Math.min(repeats++, MOST_STEPS));
-        repeat = core.scheduler().schedule(pause, () -> {
+        Duration pause = puller.backoff.pause(
+                puller.config.initialBackoff(), puller.config.maxBackoff(), Math.min(repeats++, MOST_STEPS));
+        repeat = puller.scheduler.schedule(pause, () -> {
             synchronized (this) {
                 repeat = null;
             }
@@ -156,6 +149,7 @@ final class CatchUpScan {
     /** Cancels all scheduled scans. */
     synchronized void close() {
         closed = true;
+        task.close();
         for (Scheduler.Cancellable timer :
                 Stream.of(periodic, repeat, soon).filter(Objects::nonNull).toList()) {
             timer.cancel();
@@ -167,7 +161,7 @@ final class CatchUpScan {
         synchronized (this) {
             asked = true;
         }
-        lane.request();
+        task.request();
     }
 
     /**
@@ -179,14 +173,14 @@ final class CatchUpScan {
             asked = true;
             anew = true;
         }
-        lane.request();
+        task.request();
     }
 
     /** The queue may have room again. Never blocks. */
     void roomMade() {
-        for (MissingSearch search : searches) {
+        for (Search search : searches) {
             if (search.mayGoOn()) {
-                lane.request();
+                task.request();
             }
         }
     }
@@ -206,31 +200,30 @@ final class CatchUpScan {
         if (phase != Phase.IDLE && givesWay()) {
             giveUp();
         }
-        long begun = core.scheduler().nanoTime();
+        long begun = puller.scheduler.nanoTime();
         if (phase == Phase.IDLE && !begin()) {
             return;
         }
         try {
             onePage();
         } catch (StorageException e) {
-            core.counters().add(PullNumber.STORAGE_FAILURE);
-            core.log().failure(LOG, "storage failure during a scan of the manifest; will retry", e);
+            puller.counters.storageFailure(LOG, "storage failure during a scan of the manifest; will retry", e);
             breakOff();
         } catch (RuntimeException e) {
-            core.log().error(LOG, "a scan of the manifest failed unexpectedly; will retry", e);
+            puller.log.error(LOG, "a scan of the manifest failed unexpectedly; will retry", e);
             breakOff();
         }
-        spentNanos += core.scheduler().nanoTime() - begun;
-        if (phase != Phase.IDLE && !isWaiting() && !looksSoon) {
-            lane.request();
+        spentNanos += puller.scheduler.nanoTime() - begun;
+        if (phase != Phase.IDLE && !isWaiting() && !task.isPausing()) {
+            task.request();
         } else if (phase == Phase.IDLE && isAsked()) {
-            lane.request();
+            task.request();
         }
     }
 
     /** Returns true if the running scan must give way to the requested one. While no pull may start, only a new scan can find files to remove. */
     private boolean givesWay() {
-        boolean stuck = isWaiting() && core.queue().isHeld();
+        boolean stuck = isWaiting() && puller.queue.isStopped();
         synchronized (this) {
             return anew || (asked && stuck);
         }
@@ -238,7 +231,7 @@ final class CatchUpScan {
 
     private void giveUp() {
         phase = Phase.IDLE;
-        searches.forEach(MissingSearch::giveUp);
+        searches.forEach(search -> search.waitsFor = null);
     }
 
     private void breakOff() {
@@ -258,9 +251,9 @@ final class CatchUpScan {
         if (!opened) {
             return false;
         }
-        if (isAsked() && !core.manifest().isSettled()) {
+        if (isAsked() && !puller.manifest.isSettled()) {
             // Only a settled manifest shows which files a snapshot removed. A full disk may wait for that.
-            lookSoon();
+            task.requestIn(UNSETTLED_PAUSE);
             return false;
         }
         synchronized (this) {
@@ -276,24 +269,13 @@ final class CatchUpScan {
                 soon = null;
             }
         }
-        core.readiness().scanBegan();
+        puller.readiness.scanBegan();
         spentNanos = 0;
         forgetOutdated();
         Progress last = progress;
-        progress = new Progress(core.wallClock().millis(), last.completedAt(), last.scans(), 0, 0);
+        progress = new Progress(puller.wallClock.millis(), last.completedAt(), last.scans(), 0, 0);
         enter(Phase.COMPARING_HISTORIES);
         return true;
-    }
-
-    /** Checks the manifest again soon. Loading a snapshot or applying a change takes only moments, so the pause does not grow. */
-    private void lookSoon() {
-        if (!looksSoon) {
-            looksSoon = true;
-            core.scheduler().schedule(UNSETTLED_PAUSE, () -> {
-                looksSoon = false;
-                lane.request();
-            });
-        }
     }
 
     /**
@@ -301,10 +283,10 @@ final class CatchUpScan {
      * next attempt at these files.
      */
     private void forgetOutdated() {
-        for (Pull pull : core.queue().all()) {
-            FileEntry entry = core.manifest().get(pull.path());
-            if (entry == null || entry.contentLsn().isAfter(pull.entry().contentLsn())) {
-                core.queue().outdated(pull);
+        for (Pull pull : puller.queue.all()) {
+            FileEntry entry = puller.manifest.get(pull.path());
+            if (entry == null || entry.contentLsn().isAfter(pull.entry.contentLsn())) {
+                puller.queue.outdated(pull);
             }
         }
     }
@@ -313,24 +295,24 @@ final class CatchUpScan {
         phase = next;
         cursor = null;
         if (next == Phase.FINDING_MISSING) {
-            searches.forEach(MissingSearch::begin);
+            searches.forEach(Search::begin);
         }
     }
 
     private void onePage() throws StorageException {
         switch (phase) {
             case COMPARING_HISTORIES -> {
-                core.files().opened();
-                core.queue().begin();
+                puller.files.opened();
+                puller.queue.begin();
                 difference = new State();
-                comparison = core.changes().comparison();
-                enter(core.changes().isComparing() ? Phase.COMPARING_FILES : Phase.FINDING_REMOVALS);
+                comparison = puller.changes.comparison();
+                enter(puller.changes.isComparing() ? Phase.COMPARING_FILES : Phase.FINDING_REMOVALS);
             }
             case COMPARING_FILES -> compareFiles();
             case COMPARING_ENTRIES -> compareEntries();
             case FINDING_REMOVALS -> findRemovals();
             case COLLECTING -> {
-                core.files().collect();
+                puller.files.collect();
                 enter(Phase.FINDING_MISSING);
             }
             case FINDING_MISSING -> findMissing();
@@ -339,8 +321,8 @@ final class CatchUpScan {
     }
 
     private void compareFiles() {
-        List<PublishedFile> page = core.files().page(cursor, PAGE);
-        if (core.files().distrust() != null || (cursor == null && page.isEmpty())) {
+        List<PublishedFile> page = puller.files.page(cursor, PAGE);
+        if (puller.files.distrust() != null || (cursor == null && page.isEmpty())) {
             compared(null);
             return;
         }
@@ -357,47 +339,44 @@ final class CatchUpScan {
 
     /** Returns true if the manifest has no file at this path, or another one that this node does not want. */
     private boolean isSuperfluous(PublishedFile file) {
-        FileEntry registered = core.manifest().get(file.path());
-        return registered == null || (!registered.hasContentOf(file.entry()) && !core.wants(registered));
+        FileEntry registered = puller.manifest.get(file.path());
+        return registered == null || (!registered.hasContentOf(file.entry()) && !puller.wants(registered));
     }
 
     private void compareEntries() {
-        List<FileEntry> page = core.manifest().page(cursor, PAGE);
+        List<FileEntry> page = puller.manifest.page(cursor, PAGE);
         for (FileEntry entry : page) {
-            if (core.wants(entry) && !core.files().isPublished(entry)) {
+            if (puller.wants(entry) && !puller.files.isPublished(entry)) {
                 difference.put(entry);
             }
             cursor = entry.path();
         }
         if (difference.paths().size() > MOST_CHANGING) {
             compared(null);
-        } else if (page.isEmpty() && core.manifest().isMidChange()) {
-            lookSoon(); // the difference may have a part of that change, which must not become a step of its own
+        } else if (page.isEmpty() && puller.manifest.isMidChange()) {
+            // The difference may have a part of that change, which must not become a step of its own.
+            task.requestIn(UNSETTLED_PAUSE);
         } else if (page.isEmpty()) {
             compared(difference);
         }
     }
 
     private void compared(@Nullable State change) {
-        core.changes().compared(comparison, change);
-        core.queue().settleAll();
-        if (change != null && core.changes().isUnfinished(change)) {
-            core.scheduler()
-                    .schedule(
-                            PATIENCE,
-                            () -> core.scheduler()
-                                    .executeSoon(() -> core.consequences().takesLong(change)));
+        puller.changes.compared(comparison, change);
+        puller.queue.changeEnded(puller.queue.all().stream().map(Pull::path).toList());
+        if (change != null && puller.changes.isUnfinished(change)) {
+            puller.scheduler.schedule(
+                    PATIENCE, () -> puller.scheduler.executeSoon(() -> puller.publishQueue.giveUp(change)));
         }
         difference = new State();
         enter(Phase.FINDING_REMOVALS);
     }
 
     private void findRemovals() {
-        List<PublishedFile> page =
-                core.files().distrust() == null ? core.files().page(cursor, PAGE) : List.of();
+        List<PublishedFile> page = puller.files.distrust() == null ? puller.files.page(cursor, PAGE) : List.of();
         for (PublishedFile file : page) {
             if (isSuperfluous(file)) {
-                removals.add(file.path());
+                puller.removals.add(file.path());
             }
             cursor = file.path();
         }
@@ -408,10 +387,9 @@ final class CatchUpScan {
 
     private void findMissing() {
         boolean done = true;
-        for (MissingSearch search : searches) {
-            MissingSearch.Found found = search.onePage();
-            progress = progress.counted(found.scanned(), found.enqueued());
-            done &= search.isDone();
+        for (Search search : searches) {
+            search.onePage();
+            done &= search.done;
         }
         if (done) {
             finish();
@@ -421,22 +399,21 @@ final class CatchUpScan {
     /** Returns true if the scan cannot continue until the queue has room. */
     private boolean isWaiting() {
         return phase == Phase.FINDING_MISSING
-                && searches.stream().allMatch(search -> search.isDone() || search.isWaiting());
+                && searches.stream().allMatch(search -> search.done || search.waitsFor != null);
     }
 
     private void finish() {
         phase = Phase.IDLE;
         Progress now = progress;
         progress = new Progress(
-                now.startedAt(), core.wallClock().millis(), now.scans() + 1, now.scanned(), now.enqueued());
-        boolean complete = core.readiness().scanFinished();
+                now.startedAt(), puller.wallClock.millis(), now.scans() + 1, now.scanned(), now.enqueued());
+        boolean complete = puller.readiness.scanFinished();
         if (now.enqueued() > 0) {
-            core.log()
-                    .info(
-                            LOG,
-                            "a scan of the manifest finished: {} entries, {} files are missing here",
-                            now.scanned(),
-                            now.enqueued());
+            puller.log.info(
+                    LOG,
+                    "a scan of the manifest finished: {} entries, {} files are missing here",
+                    now.scanned(),
+                    now.enqueued());
         } else {
             LOG.debug("Scan finished: {} entries", now.scanned());
         }
@@ -445,6 +422,87 @@ final class CatchUpScan {
             restNanos = spentNanos;
             repeats = complete ? 0 : repeats;
             beginWhatWasDeferred();
+        }
+    }
+
+    /** Reads the manifest in path order, and queues the missing small files or the missing large files. Each kind waits for room alone. */
+    private final class Search {
+        private final boolean small;
+        private @Nullable FilePath last;
+        private boolean done;
+        /** The file for which the queue had no room; null if the search does not wait. */
+        private volatile @Nullable FileEntry waitsFor;
+
+        Search(boolean small) {
+            this.small = small;
+        }
+
+        void begin() {
+            last = null;
+            done = false;
+            waitsFor = null;
+        }
+
+        /** Returns true if the search waits and the queue has room now. */
+        boolean mayGoOn() {
+            FileEntry next = waitsFor;
+            return next != null && puller.queue.isBelowHighWater(next);
+        }
+
+        /** Checks one page of the manifest, or less if the queue becomes full. */
+        void onePage() {
+            if (done || (waitsFor != null && !mayGoOn())) {
+                return;
+            }
+            waitsFor = null;
+            List<FileEntry> page = puller.manifest.page(last, PAGE);
+            done = page.isEmpty();
+            long scanned = 0;
+            long enqueued = 0;
+            for (FileEntry entry : page) {
+                if (PullQueue.isSmall(entry) == small) {
+                    PullQueue.Offer offer = puller.queue.isBelowHighWater(entry) ? look(entry) : PullQueue.Offer.FULL;
+                    if (offer == PullQueue.Offer.FULL) {
+                        waitForRoom(entry);
+                        break;
+                    }
+                    scanned++;
+                    enqueued += offer == PullQueue.Offer.ADDED ? 1 : 0;
+                }
+                last = entry.path();
+            }
+            progress = progress.counted(scanned, enqueued);
+        }
+
+        private PullQueue.@Nullable Offer look(FileEntry entry) {
+            if (!puller.wants(entry)) {
+                return null;
+            }
+            if (isHere(entry)) {
+                puller.queue.foundHere(entry);
+                puller.arrived(entry);
+                return null;
+            }
+            return puller.queue.offer(entry, Occasion.SCAN);
+        }
+
+        /** Returns true if the file is on this node. A file that cannot be checked counts as missing, and its pull checks again. */
+        private boolean isHere(FileEntry entry) {
+            try {
+                return puller.files.published(entry.path()) != null
+                        && puller.files.look(entry) == LocalFiles.Presence.HERE;
+            } catch (StorageException e) {
+                LOG.debug("{}: cannot check if the file is here", entry.version(), e);
+                return false;
+            }
+        }
+
+        /** Sets the flag first and then checks again, so that room made in between is noticed. */
+        private void waitForRoom(FileEntry entry) {
+            waitsFor = entry;
+            if (puller.queue.isBelowHighWater(entry)) {
+                waitsFor = null;
+            }
         }
     }
 }

@@ -1,33 +1,121 @@
 package io.filereplication.pull;
 
+import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchException;
+import java.time.Duration;
 import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** The counters of a puller. Thread-safe; counting never blocks. */
+/** Counts the events of a puller, in total and for each peer, and reports the durations of its steps. Thread-safe; counting never blocks. */
 final class Counters {
-    private final Map<PullNumber, LongAdder> adders = new EnumMap<>(PullNumber.class);
+    private static final Logger LOG = LoggerFactory.getLogger(Counters.class);
+    /** The largest number of peers that are counted while the members are unknown. */
+    private static final int MOST_PEERS = 1_024;
 
-    Counters() {
-        for (PullNumber count : PullNumber.values()) {
-            adders.put(count, new LongAdder());
+    private static final class Peer {
+        final LongAdder files = new LongAdder();
+        final LongAdder bytes = new LongAdder();
+        final Map<FetchException.Kind, Long> failures = new ConcurrentHashMap<>();
+    }
+
+    private final Puller puller;
+    private final Map<PullNumber, LongAdder> totals = new EnumMap<>(PullNumber.class);
+    private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
+    private final AtomicBoolean haveTimingsFailed = new AtomicBoolean();
+
+    Counters(Puller puller) {
+        this.puller = puller;
+        for (PullNumber number : PullNumber.values()) {
+            totals.put(number, new LongAdder());
         }
     }
 
-    void add(PullNumber count) {
-        add(count, 1);
+    void add(PullNumber number) {
+        add(number, 1);
     }
 
-    void add(PullNumber count, long amount) {
-        LongAdder adder = adders.get(count);
-        if (adder != null) {
-            adder.add(amount);
+    private void add(PullNumber number, long amount) {
+        Objects.requireNonNull(totals.get(number)).add(amount);
+    }
+
+    /** An attempt could use {@code bytes} of earlier attempts. Zero does not count. */
+    void resumed(long bytes) {
+        if (bytes > 0) {
+            add(PullNumber.RESUMED);
+            add(PullNumber.RESUMED_BYTES, bytes);
         }
     }
 
-    Map<PullNumber, Long> snapshot() {
-        Map<PullNumber, Long> values = new EnumMap<>(PullNumber.class);
-        adders.forEach((count, adder) -> values.put(count, adder.sum()));
-        return values;
+    /** Counts and logs a failure of this node's disk. */
+    void storageFailure(Logger logger, String format, @Nullable Object... arguments) {
+        add(PullNumber.STORAGE_FAILURE);
+        puller.log.failure(logger, format, arguments);
+    }
+
+    void bytesFrom(NodeId peer, long bytes) {
+        add(PullNumber.PULLED_BYTES, bytes);
+        of(peer).bytes.add(bytes);
+    }
+
+    void fileFrom(NodeId peer) {
+        of(peer).files.increment();
+    }
+
+    void failureOf(NodeId peer, FetchException.Kind kind) {
+        switch (kind) {
+            case CHECKSUM_MISMATCH -> add(PullNumber.CHECKSUM_MISMATCH);
+            case BAD_OFFSET -> add(PullNumber.BAD_OFFSET_SERVER);
+            case FILE_NOT_ON_PEER -> add(PullNumber.FILE_NOT_ON_PEER);
+            case AUTHENTICATION -> add(PullNumber.AUTH_FAILURE);
+            case UNREACHABLE -> add(PullNumber.UNREACHABLE);
+            case BUSY, UNSUPPORTED_VERSION, CANCELLED -> {}
+        }
+        of(peer).failures.merge(kind, 1L, Long::sum);
+    }
+
+    private Peer of(NodeId peer) {
+        boolean isCounted = peers.size() < MOST_PEERS || peers.containsKey(peer);
+        return isCounted ? peers.computeIfAbsent(peer, unknown -> new Peer()) : new Peer();
+    }
+
+    /** Forgets the peers that are not members. Does nothing while the members are unknown. */
+    void forgetAllBut(Set<NodeId> members) {
+        if (!members.isEmpty()) {
+            peers.keySet().retainAll(members);
+        }
+    }
+
+    /** Reports the time since {@code begunNanos} to a method of the {@link PullTimings}. Logs only their first exception. */
+    void time(long begunNanos, BiConsumer<PullTimings, Duration> step) {
+        PullTimings timings = puller.config.timings();
+        try {
+            step.accept(timings, Duration.ofNanos(Math.max(0, puller.scheduler.nanoTime() - begunNanos)));
+        } catch (RuntimeException e) {
+            if (!haveTimingsFailed.getAndSet(true)) {
+                puller.log.error(LOG, "{} failed; further failures of it are not logged", timings, e);
+            }
+        }
+    }
+
+    /** The counters, and the current numbers of the queue and the scan. */
+    PullerStats stats() {
+        Map<PullNumber, Long> numbers = new EnumMap<>(PullNumber.class);
+        totals.forEach((number, total) -> numbers.put(number, total.sum()));
+        puller.queue.addTo(numbers);
+        puller.scan.addTo(numbers);
+        Map<NodeId, PeerPullStats> byPeer = new HashMap<>();
+        peers.forEach(
+                (id, peer) -> byPeer.put(id, new PeerPullStats(peer.files.sum(), peer.bytes.sum(), peer.failures)));
+        return new PullerStats(numbers, byPeer);
     }
 }

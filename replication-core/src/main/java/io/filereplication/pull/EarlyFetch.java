@@ -7,9 +7,13 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.pull.Pull.Occasion;
+import io.filereplication.pull.PullAttempt.Verdict;
 import io.filereplication.store.LocalFiles;
 import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -19,7 +23,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Fetches files before they are registered, and promises to keep them until the present round of the manifest is over. So the bytes of a
+ * Fetches files before they are registered, and promises to hold them until the present round of the manifest is over. So the bytes of a
  * put are on several disks before the file is registered.
  *
  * <p>The bytes come from the member that is about to register the files. It waits for the answer while small files are fetched. Larger
@@ -32,20 +36,16 @@ final class EarlyFetch {
     /** The version of a file that is not registered yet. */
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
-    private final PullerCore core;
+    private final Puller puller;
     private final LocalFiles files;
-    private final Staging staging;
-    private final Exchange exchange;
     private final NodeLog log;
     /** Larger files that are being fetched. */
     private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
 
-    EarlyFetch(PullerCore core) {
-        this.core = core;
-        this.files = core.files();
-        this.log = core.log();
-        this.staging = new Staging(core);
-        this.exchange = new Exchange(core, staging);
+    EarlyFetch(Puller puller) {
+        this.puller = puller;
+        this.files = puller.files;
+        this.log = puller.log;
     }
 
     /** One file of a request. */
@@ -73,7 +73,7 @@ final class EarlyFetch {
     /** Returns an answer for each file, in order. Blocks on the network and the disk. */
     List<HoldAnswer> hold(NodeId asker, List<FileToHold> wanted) {
         List<Item> items = wanted.stream().map(file -> new Item(asker, file)).toList();
-        core.active().run(() -> hold(items, asker));
+        puller.threads.run(() -> hold(items, asker));
         return items.stream()
                 .map(item -> item.answer == null ? HoldAnswer.BUSY : item.answer)
                 .toList();
@@ -82,7 +82,7 @@ final class EarlyFetch {
     private void hold(List<Item> items, NodeId asker) throws InterruptedException {
         List<Item> toHold = new ArrayList<>();
         for (Item item : items) {
-            if (core.wants(item.entry)) {
+            if (puller.wants(item.entry)) {
                 toHold.add(item);
             } else {
                 item.answer = HoldAnswer.NOT_WANTED;
@@ -100,7 +100,7 @@ final class EarlyFetch {
         fetch(asker, small);
     }
 
-    /** Promises to keep the files that are already here, and returns the others. */
+    /** Promises to hold the files that are already here, and returns the others. */
     private List<Item> promise(List<Item> items) {
         List<Long> rounds = List.of();
         try {
@@ -122,10 +122,10 @@ final class EarlyFetch {
 
     private void fetchInBackground(NodeId asker, Item item) {
         boolean isRunning = background.contains(item.file);
-        if (!isRunning && background.size() < core.config().workers() && background.add(item.file)) {
-            isRunning = core.scheduler().tryExecute(() -> {
+        if (!isRunning && background.size() < puller.config.workers() && background.add(item.file)) {
+            isRunning = puller.scheduler.tryExecute(() -> {
                 try {
-                    core.active().run(() -> fetch(asker, List.of(item)));
+                    puller.threads.run(() -> fetch(asker, List.of(item)));
                 } finally {
                     background.remove(item.file);
                 }
@@ -146,36 +146,33 @@ final class EarlyFetch {
         }
     }
 
-    /** Fetches files and promises to keep them. */
+    /** Fetches files and promises to hold them. */
     private void fetch(NodeId asker, List<Item> items) throws InterruptedException {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
-        List<PullAttempt> open = new ArrayList<>();
+        Deque<PullAttempt> open = new ArrayDeque<>();
         List<Item> whole = new ArrayList<>();
         List<LocalFiles.Whole> received = new ArrayList<>();
         try {
             for (Item item : items) {
-                Pull pull = new Pull(
-                        item.entry, Occasion.ANNOUNCED, core.scheduler().nanoTime());
-                PullAttempt attempt = new PullAttempt(pull, List.of(asker), log);
+                Pull pull = new Pull(item.entry, Occasion.REGISTERED, puller.scheduler.nanoTime());
+                PullAttempt attempt = new PullAttempt(puller, pull, List.of(asker));
                 attempts.add(attempt);
-                if (core.queue().proceed(pull, PullState.CHECKING, "a member is about to register it")) {
-                    staging.stage(attempt);
-                }
+                attempt.openPartial();
                 if (!attempt.hasEnded()) {
                     open.add(attempt);
                 }
             }
             while (!open.isEmpty()) {
-                exchange.ask(open);
+                PullAttempt.askNextPeer(puller, open);
                 open.removeIf(PullAttempt::hasEnded);
             }
             for (int i = 0; i < items.size(); i++) {
                 PullAttempt attempt = attempts.get(i);
-                if (attempt.verdict() == Verdict.PUBLISH) {
+                if (attempt.verdict() == Verdict.WHOLE) {
                     whole.add(items.get(i));
                     received.add(attempt.whole());
                 } else {
-                    attempt.keepStaged();
+                    attempt.closePartial();
                 }
                 if (attempt.verdict() == Verdict.NO_ROOM) {
                     items.get(i).answer = HoldAnswer.NO_ROOM;
@@ -183,12 +180,12 @@ final class EarlyFetch {
             }
             for (Optional<StorageException> failure : files.keep(received)) {
                 failure.ifPresent(reason ->
-                        log.failure(LOG, "cannot keep a file for another member; that member will ask again", reason));
+                        log.failure(LOG, "cannot hold a file for another member; that member will ask again", reason));
             }
         } finally {
-            attempts.forEach(PullAttempt::keepStaged);
+            attempts.forEach(PullAttempt::closePartial);
         }
         promise(whole);
-        whole.forEach(item -> core.queue().foundKept(item.entry));
+        whole.forEach(item -> puller.queue.foundKept(item.entry));
     }
 }

@@ -5,7 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
-import java.util.LinkedHashSet;
+import java.util.HashSet;
 import java.util.NavigableMap;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -15,118 +15,150 @@ import org.slf4j.LoggerFactory;
 /**
  * The pull of one version of a file, from the queue until the file is published.
  *
- * <p>{@link PullQueue} owns the state and everything about waiting, and changes them under its lock. The worker that has the pull owns the
- * facts about peers.
+ * <p>One part of the puller has the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull in any state.
  */
 final class Pull {
     private static final Logger LOG = LoggerFactory.getLogger(Pull.class);
 
-    private final FileEntry entry;
-    private final Occasion occasion;
-    /** The time at which this pull was created. */
-    final long addedAtNanos;
+    /** The place of a pull. An ordinary pull passes the first four states, in order. */
+    enum State {
+        /** The pull waits in the {@link PullQueue} for a worker. */
+        QUEUED,
+        /** A {@link PullWorker} turns the bytes into a kept file. */
+        FETCHING,
+        /** The {@link PublishQueue} has the kept file. */
+        PUBLISHING,
+        /** The file is published, found here, superseded, or deferred. */
+        ENDED,
+        /** The kept file waits for the other files of its change. */
+        AWAITS_CHANGE,
+        /** A try has failed, and a timer will queue the pull again. */
+        AWAITS_RETRY,
+        /** A worker hashes a file of unknown content that lies at the path. */
+        VERIFYING;
 
-    private PullState state;
-    private volatile boolean cancelled;
+        /** Returns true if a worker or the {@link PublishQueue} has the pull. */
+        boolean isInFlight() {
+            return this == FETCHING || this == PUBLISHING || this == VERIFYING;
+        }
 
-    // The queue changes these, under its lock.
+        private boolean mayFollow(State last) {
+            return switch (this) {
+                case QUEUED -> last != QUEUED && last != PUBLISHING;
+                case FETCHING, VERIFYING -> last == QUEUED;
+                case PUBLISHING, AWAITS_CHANGE -> last != VERIFYING;
+                case AWAITS_RETRY -> last.isInFlight();
+                case ENDED -> true;
+            };
+        }
+    }
+
+    /** The reason for a pull. */
+    enum Occasion {
+        /** The file was just registered, or somebody asks for it. */
+        REGISTERED,
+        /** A scan found the file missing. */
+        SCAN,
+        /** The file was here, but its bytes are gone or have changed. */
+        DAMAGE,
+        /** Somebody doubts or wants a file that is recorded here. The file is hashed first, and is missing only if its hash is wrong. */
+        DOUBT
+    }
+
+    final FileEntry entry;
+    final Occasion occasion;
+    final long createdAtNanos;
+
+    private volatile State state = State.QUEUED;
+    /** True if the work on this pull should stop, because the pull has ended or the puller closes. */
+    volatile boolean cancelled;
+
+    // Facts for readiness and statistics. The queue changes them under its lock.
     /** True if the file is known to be missing. False while a recorded file is only in doubt. */
     boolean missing;
-    /** True if readiness waits for this pull. */
-    boolean gating;
-    /** Queue position. Lower numbers are served first. */
-    long turn;
-    /** The time since which this pull waits for a worker. */
-    long queuedAtNanos;
-    /** The time since which the file is known to be missing. */
+
     long missingSinceNanos;
-    /** The queue's count of member changes when a worker took this pull. */
-    long takenAtChange;
-    /** The time of the next try, while this pull waits for it. */
-    long dueNanos;
-    /** Why the last try failed. */
+    /** True if a scan found this version missing, or an older version that this pull replaced. */
+    boolean foundByScan;
+    /** True if every member has answered that it does not have the file. */
+    boolean unavailable;
+    /** True if the last try found no room on the disk. */
+    boolean withoutRoom;
+    /** True if the disk has refused again and again to give the kept file its path. */
+    boolean blocked;
+
+    // Waiting and retries. The queue changes these under its lock.
+    /** The line of the queue in which this pull waits, by {@link #turn}; null if there is none. */
     @Nullable
-    String lastReason;
+    NavigableMap<Long, Pull> line;
+    /** Position in the line. Lower numbers are served first. */
+    long turn;
+
+    long queuedAtNanos;
     /** Attempts that counted. */
     int attempts;
     /** Consecutive tries that did not count as attempts. They only make the pauses longer. */
     int uncounted;
+    /** Why the last try failed. */
+    @Nullable
+    String lastReason;
+    /** The time at which {@link #timer} starts the next try. */
+    long dueNanos;
 
     Scheduler.@Nullable Cancellable timer;
 
-    /** The queue in which this pull waits, by {@link #turn}; null if it does not wait. */
-    @Nullable
-    NavigableMap<Long, Pull> place;
-    /** True if every member has answered that it does not have the file. */
-    boolean unavailable;
-    /** The peer at which this pull starts, if a worker has found out and put the pull back. */
+    // Findings of the workers. Only the worker that has the pull changes them.
+    /** The first peer to ask, if a worker has found out and put the pull back. */
     @Nullable
     NodeId startsAt;
-    /** True if the last try found no room on the disk. */
-    boolean withoutRoom;
-    /** True if the file is complete, but the disk keeps refusing to give it its path. */
-    boolean blocked;
-
-    // The worker that has the pull changes these.
     /** True if the file at the path was hashed and has other content. */
     boolean hashedHere;
-    /** True if {@link #hashedHere} was set only because the file could not be read. The disk may recover, and may hold the only copy. */
+    /** True if the file at the path could not be hashed. See {@link PullQueue#unreadable}. */
     boolean unreadable;
     /** True if a peer sent some of the bytes. */
     boolean fromPeer;
     /** Peers that sent bad bytes of this version. They are asked last. */
-    final Set<NodeId> sentBadBytes = new LinkedHashSet<>();
+    final Set<NodeId> sentBadBytes = new HashSet<>();
     /** Peers whose last answer was that they do not have the file. */
-    final Set<NodeId> withoutFile = new LinkedHashSet<>();
+    final Set<NodeId> withoutFile = new HashSet<>();
 
-    /** Creates a pull that waits for a worker. If the file is only in doubt, the pull waits for the file to be hashed. */
     Pull(FileEntry entry, Occasion occasion, long nowNanos) {
         this.entry = entry;
         this.occasion = occasion;
-        this.addedAtNanos = nowNanos;
+        this.createdAtNanos = nowNanos;
         this.queuedAtNanos = nowNanos;
-        this.state = occasion == Occasion.DOUBT ? PullState.UNVERIFIED : PullState.QUEUED;
-    }
-
-    Occasion occasion() {
-        return occasion;
-    }
-
-    FileEntry entry() {
-        return entry;
     }
 
     FilePath path() {
         return entry.path();
     }
 
-    PullState state() {
+    State state() {
         return state;
     }
 
-    /** Changes the state to {@code next}. The reason is for the log. */
-    void transition(PullState next, String reason) {
-        if (!state.mayBecome(next)) {
+    boolean hasEnded() {
+        return state == State.ENDED;
+    }
+
+    /** Changes the state, and logs the reason. Returns false and does nothing if the pull has ended. */
+    synchronized boolean become(State next, String reason) {
+        if (hasEnded()) {
+            return false;
+        }
+        if (!next.mayFollow(state)) {
             throw new IllegalStateException(this + " cannot become " + next + " (" + reason + ")");
         }
         if (LOG.isDebugEnabled()) {
             LOG.debug("{}: {} -> {} ({})", entry.version(), state, next, reason);
         }
         state = next;
-    }
-
-    /** Stops the work on this pull. */
-    void cancel() {
-        cancelled = true;
-    }
-
-    boolean isCancelled() {
-        return cancelled;
+        return true;
     }
 
     /** Describes the failed tries. Call this only if a try has failed. */
     PullFailure failure(long nowNanos) {
-        long wait = state.isWaiting() ? Math.max(0, dueNanos - nowNanos) : 0;
+        long wait = state == State.AWAITS_RETRY ? Math.max(0, dueNanos - nowNanos) : 0;
         return new PullFailure(entry.version(), attempts, String.valueOf(lastReason), Duration.ofNanos(wait));
     }
 

@@ -6,10 +6,15 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.log.NodeLog;
+import io.filereplication.fetch.FetchItem;
+import io.filereplication.fetch.FetchOutcome;
+import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.MeteredFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PartialFile;
-import java.util.ArrayDeque;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -20,116 +25,299 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One attempt at a pull: the peers still to ask, and the staged bytes. Used only by the worker that makes the attempt. */
+/**
+ * One attempt to get the bytes of a file. The attempt checks this node's disk, asks one peer after another for the missing bytes, and ends
+ * with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
+ *
+ * <p>Used by one thread. Blocks on the disk and the network.
+ */
 final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
+    private static final int READ_BYTES = 256 * 1024;
 
-    private final Pull pull;
-    private final NodeLog log;
-    private final Deque<NodeId> peers = new ArrayDeque<>();
-    private final boolean hadCandidates;
-    private @Nullable PartialFile staged;
-    private @Nullable PrefixHasher hasher;
-    private @Nullable PrefixDigests digests;
-    private @Nullable Verdict verdict;
-    private String reason = "not begun";
+    /** The result of an attempt. */
+    enum Verdict {
+        /** The partial file has all bytes, and they are verified. */
+        WHOLE,
+        /** The version is already here. */
+        HERE,
+        /** The manifest no longer has this version. */
+        GONE,
+        /** The path has a file of unknown content, which must be hashed first. */
+        VERIFY,
+        /** The attempt failed and counts. */
+        RETRY,
+        /** The attempt failed but does not count. */
+        RETRY_SOON,
+        /** The disk has no room for this file. The file waits, and others continue. */
+        NO_ROOM,
+        /** Cancelled, because the version was superseded or deleted, or the puller is closing. */
+        STOPPED
+    }
+
+    final Pull pull;
+
+    private final Puller puller;
+    private final FileEntry entry;
+    /** The peers to ask, in order. */
+    private final List<NodeId> peers;
     /** Why each asked peer did not send the file. */
     private final Map<NodeId, FetchException.Kind> refusals = new LinkedHashMap<>();
 
-    private boolean concluded;
+    private int peerIndex;
+    private @Nullable PartialFile partial;
+    /** Has hashed the bytes of {@link #partial}. */
+    private @Nullable PrefixHasher hasher;
+
+    private @Nullable PrefixDigests digests;
+    private @Nullable Verdict verdict;
+    private String reason = "not begun";
 
     /** {@code candidates} are in the order to ask. Peers that sent bad bytes of this version are moved to the end. */
-    PullAttempt(Pull pull, List<NodeId> candidates, NodeLog log) {
+    PullAttempt(Puller puller, Pull pull, List<NodeId> candidates) {
+        this.puller = puller;
         this.pull = pull;
-        this.log = log;
-        addPeers(candidates, false);
-        addPeers(candidates, true);
-        hadCandidates = !peers.isEmpty();
+        this.entry = pull.entry;
+        this.peers = pull.sentBadBytes.isEmpty()
+                ? candidates
+                : candidates.stream()
+                        .sorted(Comparator.comparing(pull.sentBadBytes::contains))
+                        .toList();
     }
 
-    private void addPeers(List<NodeId> candidates, boolean sentBadBytes) {
-        for (NodeId peer : candidates) {
-            if (pull.sentBadBytes.contains(peer) == sentBadBytes) {
-                peers.addLast(peer);
+    // First this node's disk.
+
+    /** Ends the attempt if the version is not needed or may be here. Otherwise opens the partial file. */
+    void begin() throws InterruptedException {
+        FileEntry registered = puller.manifest.get(entry.path());
+        boolean isRegistered = registered != null && registered.version().equals(entry.version());
+        if (!isRegistered && !puller.changes.awaits(entry)) {
+            end(Verdict.GONE, "the manifest no longer has this version");
+            return;
+        }
+        try {
+            LocalFiles.Presence presence = puller.files.look(entry);
+            if (presence == LocalFiles.Presence.HERE) {
+                end(Verdict.HERE, "it is here");
+            } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.hashedHere && !pull.unreadable) {
+                end(Verdict.VERIFY, "the content of the file at its path is unknown");
+            } else {
+                openPartial();
             }
+        } catch (StorageException e) {
+            diskFailed(e);
         }
     }
 
-    Pull pull() {
-        return pull;
+    /** Opens the partial file, and hashes the whole chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
+    void openPartial() throws InterruptedException {
+        try {
+            partial = puller.files.receive(entry);
+            PrefixDigests known = partial.digests();
+            if (known == null) {
+                resume();
+            } else {
+                endWhole(known);
+            }
+        } catch (StorageException e) {
+            diskFailed(e);
+        }
     }
 
-    FileEntry entry() {
-        return pull.entry();
+    private void resume() throws StorageException, InterruptedException {
+        long size = entry.sizeBytes();
+        long length = partial().length();
+        long useful = length > size ? 0 : length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
+        if (useful < length) {
+            partial().truncate(useful);
+        }
+        hasher = new PrefixHasher();
+        if (useful > 0) {
+            hash(useful);
+        }
+        if (hasEnded() || useful < size) {
+            return;
+        }
+        if (isWhole()) {
+            puller.counters.resumed(size);
+            endWhole(hasher().digests());
+        } else {
+            startFromZero(); // the file has its full size but the wrong content, so no prefix can be trusted
+        }
     }
+
+    private void hash(long length) throws StorageException, InterruptedException {
+        long begun = puller.scheduler.nanoTime();
+        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, length));
+        while (hasher().position() < length) {
+            if (Thread.interrupted()) {
+                throw new InterruptedException("interrupted while a partial file was hashed");
+            }
+            if (pull.cancelled) {
+                end(Verdict.STOPPED, "cancelled while its partial file was hashed");
+                return;
+            }
+            buffer.clear().limit((int) Math.min(buffer.capacity(), length - hasher().position()));
+            if (partial().read(buffer, hasher().position()) < 0) {
+                startFromZero();
+                return;
+            }
+            hasher().update(buffer.flip());
+        }
+        puller.counters.time(begun, (timings, took) -> timings.verified(length, took));
+    }
+
+    private boolean isWhole() {
+        return hasher().position() == entry.sizeBytes()
+                && hasher().digestSoFar().equals(entry.sha256());
+    }
+
+    private void startFromZero() {
+        try {
+            partial().truncate(0);
+            hasher = new PrefixHasher();
+        } catch (StorageException e) {
+            diskFailed(e);
+        }
+    }
+
+    /** This node's disk failed, so another peer would not help. */
+    private void diskFailed(StorageException e) {
+        if (e.kind() == StorageException.Kind.NO_ROOM) {
+            end(Verdict.NO_ROOM, String.valueOf(e.getMessage()));
+        } else if (e.kind() == StorageException.Kind.BUSY) {
+            end(Verdict.RETRY_SOON, String.valueOf(e.getMessage()));
+        } else {
+            puller.counters.storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
+            end(Verdict.RETRY, "storage failure");
+        }
+    }
+
+    // Then the peers.
 
     /** The peer to ask next; null if none is left. */
     @Nullable
     NodeId peer() {
-        return peers.peekFirst();
+        return peerIndex < peers.size() ? peers.get(peerIndex) : null;
     }
 
-    /** Moves on to the next peer. */
-    void nextPeer() {
-        peers.pollFirst();
+    /**
+     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards each of them has
+     * ended, has another peer, or starts again from zero.
+     *
+     * @param open the attempts at one large file or at several small ones
+     */
+    static void askNextPeer(Puller puller, Deque<PullAttempt> open) throws InterruptedException {
+        NodeId peer = open.getFirst().peer();
+        List<PullAttempt> asking = new ArrayList<>();
+        for (PullAttempt attempt : open) {
+            if (!Objects.equals(peer, attempt.peer())) {
+                continue;
+            }
+            if (peer == null) {
+                attempt.endWithoutPeers();
+            } else if (attempt.pull.cancelled) {
+                attempt.end(Verdict.STOPPED, "cancelled before the request");
+            } else if (asking.size() < Fetcher.MAX_BATCH) {
+                asking.add(attempt);
+            }
+        }
+        if (peer != null && !asking.isEmpty()) {
+            fetch(puller, peer, asking);
+        }
     }
 
-    void refused(NodeId peer, FetchException.Kind kind) {
-        refusals.put(peer, kind);
+    private static void fetch(Puller puller, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
+        List<FetchItem> items = new ArrayList<>(attempts.size());
+        for (PullAttempt attempt : attempts) {
+            PartialFile metered = new MeteredFile(attempt.partial(), bytes -> puller.counters.bytesFrom(peer, bytes));
+            items.add(new FetchItem(attempt.entry, metered, attempt.hasher(), () -> attempt.pull.cancelled));
+        }
+        long[] offsets = items.stream().mapToLong(FetchItem::offset).toArray();
+        long begun = puller.scheduler.nanoTime();
+        List<FetchOutcome> outcomes = puller.peers.fetcher().fetch(peer, items);
+        long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
+        puller.counters.time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
+        for (int i = 0; i < attempts.size(); i++) {
+            attempts.get(i).answered(peer, offsets[i], outcomes.get(i));
+        }
     }
 
-    /** The refusal of each peer, for people. */
-    String refusals() {
-        return refusals.entrySet().stream()
+    private void answered(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
+        if (outcome.receivedBytes() > 0) {
+            pull.fromPeer = true;
+            puller.counters.resumed(offset);
+        }
+        if (outcome instanceof FetchOutcome.NotStored failure) {
+            diskFailed(failure.reason());
+            return;
+        }
+        pull.withoutFile.remove(peer);
+        if (outcome instanceof FetchOutcome.Failed failure) {
+            FetchException why = failure.reason();
+            LOG.debug("{}: {} did not send it: {}", entry.version(), peer, why.getMessage());
+            switch (why.kind()) {
+                case CANCELLED -> end(Verdict.STOPPED, "cancelled during the fetch");
+                case CHECKSUM_MISMATCH -> mismatch(peer, String.valueOf(why.getMessage()));
+                default -> refused(peer, why.kind());
+            }
+        } else if (isWhole()) {
+            puller.counters.fileFrom(peer);
+            endWhole(hasher().digests());
+        } else {
+            mismatch(peer, "the checksum of the whole file is wrong");
+        }
+    }
+
+    private void refused(NodeId peer, FetchException.Kind kind) {
+        puller.counters.failureOf(peer, kind);
+        boolean isRepeated = refusals.put(peer, kind) == kind;
+        if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
+            // A peer may refuse to continue, but has no reason to refuse a start from zero.
+            startFromZero();
+            return;
+        }
+        if (kind == FetchException.Kind.FILE_NOT_ON_PEER) {
+            pull.withoutFile.add(peer);
+        }
+        peerIndex++;
+        // The next peer can only continue after a whole chunk that was both written and hashed.
+        long hashed = hasher().position();
+        if (hashed != partial().length() || hashed % PrefixDigests.CHUNK_BYTES != 0) {
+            startFromZero();
+        }
+    }
+
+    private void mismatch(NodeId peer, String why) throws InterruptedException {
+        puller.counters.failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
+        puller.log.failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
+        discardPartial();
+        pull.sentBadBytes.add(peer);
+        end(Verdict.RETRY, peer + " sent corrupt bytes");
+        puller.peers.fetcher().reportMismatch(peer, entry);
+    }
+
+    // The end.
+
+    private void endWithoutPeers() {
+        String answers = refusals.entrySet().stream()
                 .map(refusal -> refusal.getKey() + ": " + refusal.getValue().documentedName())
                 .collect(Collectors.joining(", "));
+        if (refusals.containsValue(FetchException.Kind.BUSY)) {
+            end(Verdict.RETRY_SOON, "peers were busy or behind (" + answers + ")");
+        } else if (!peers.isEmpty()) {
+            end(Verdict.RETRY, "no peer sent the file (" + answers + ")");
+        } else {
+            puller.counters.add(PullNumber.PEER_LOOKUP_FAILURE);
+            end(
+                    Verdict.RETRY_SOON,
+                    "there is no peer to ask: no other member is known, or authentication with all of them failed");
+        }
     }
 
-    /** Returns true if there was a peer to ask when the attempt began. */
-    boolean hadCandidates() {
-        return hadCandidates;
-    }
-
-    /** Returns true if a peer was busy. Asking again soon may then help. */
-    boolean mayHelpSoon() {
-        return refusals.containsValue(FetchException.Kind.BUSY);
-    }
-
-    /** Returns false after the first refusal. A peer may refuse to continue once, but has no reason to refuse a start from zero. */
-    boolean mayBeginAgainAt(NodeId peer) {
-        return refusals.get(peer) != FetchException.Kind.BAD_OFFSET;
-    }
-
-    PartialFile staged() {
-        return Objects.requireNonNull(staged, "not staged");
-    }
-
-    PrefixHasher hasher() {
-        return Objects.requireNonNull(hasher, "not hashed");
-    }
-
-    void staged(PartialFile file) {
-        staged = file;
-    }
-
-    void hashed(PrefixHasher upToTheEnd) {
-        hasher = upToTheEnd;
-    }
-
-    /** Drops the staged bytes and starts again from zero. */
-    void dropBytes() throws StorageException {
-        staged().truncate(0);
-        hasher = new PrefixHasher();
-    }
-
-    void whole(PrefixDigests all) {
+    private void endWhole(PrefixDigests all) {
         digests = all;
-        end(Verdict.PUBLISH, "whole");
-    }
-
-    /** The complete file, if the verdict is {@link Verdict#PUBLISH}. */
-    LocalFiles.Whole whole() {
-        return new LocalFiles.Whole(staged(), Objects.requireNonNull(digests, "not verified"));
+        end(Verdict.WHOLE, "whole");
     }
 
     void end(Verdict how, String why) {
@@ -141,44 +329,46 @@ final class PullAttempt {
         return verdict != null;
     }
 
-    /** The worker has acted on the verdict. */
-    void concluded() {
-        concluded = true;
-    }
-
-    boolean isConcluded() {
-        return concluded;
-    }
-
     Verdict verdict() {
-        return verdict == null ? Verdict.STOPPED : verdict;
+        return Objects.requireNonNull(verdict, "not ended");
     }
 
     String reason() {
         return reason;
     }
 
-    /** Closes the staged file. Its bytes stay for the next attempt. */
-    void keepStaged() {
-        if (staged != null) {
-            staged.close();
-            staged = null;
+    /** The file, if the verdict is {@link Verdict#WHOLE}. */
+    LocalFiles.Whole whole() {
+        return new LocalFiles.Whole(partial(), Objects.requireNonNull(digests, "not verified"));
+    }
+
+    /** Closes the partial file. Its bytes stay for the next attempt. */
+    void closePartial() {
+        if (partial != null) {
+            partial.close();
+            partial = null;
         }
     }
 
-    /** Deletes the staged bytes. If that fails, the next scan tries again. */
-    void discardStaged() {
-        PartialFile file = staged;
-        if (file == null) {
-            return;
-        }
-        staged = null;
+    /** Deletes the partial file. If that fails, the next scan tries again. */
+    void discardPartial() {
         try {
-            file.discard();
+            if (partial != null) {
+                partial.discard();
+            }
         } catch (StorageException e) {
-            log.failure(LOG, "cannot delete the staged bytes of {}; the next scan tries again", entry().version(), e);
+            puller.log.failure(
+                    LOG, "cannot delete the partial file of {}; the next scan tries again", entry.version(), e);
         } finally {
-            file.close();
+            closePartial();
         }
+    }
+
+    private PartialFile partial() {
+        return Objects.requireNonNull(partial, "not open");
+    }
+
+    private PrefixHasher hasher() {
+        return Objects.requireNonNull(hasher, "not hashed");
     }
 }

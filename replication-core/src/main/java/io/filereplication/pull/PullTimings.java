@@ -19,7 +19,7 @@ public interface PullTimings {
     /** One exchange with {@code peer} for {@code files} files brought {@code bytes} bytes. Failed exchanges are included. */
     default void fetched(NodeId peer, int files, long bytes, Duration took) {}
 
-    /** {@code bytes} on this node's disk were hashed: a file at its path, or bytes that an earlier attempt had staged. */
+    /** {@code bytes} on this node's disk were hashed: a file at its path, or the partial file of an earlier attempt. */
     default void verified(long bytes, Duration took) {}
 
     /** A file of {@code bytes} bytes was published. */

@@ -3,130 +3,97 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
-import io.filereplication.log.NodeLog;
-import io.filereplication.time.Scheduler;
+import io.filereplication.pull.PullAttempt.Verdict;
+import io.filereplication.store.LocalFiles;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.Deque;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The workers take pulls from the queue, make attempts, and make complete files durable. A worker ends when it has finished the pulls that
- * it took, so that other tasks get their turn. Runs on several threads at once and blocks on I/O. An unexpected failure counts as a failed
- * attempt and loses no pull.
+ * The workers take pulls from the {@link PullQueue}, make a {@link PullAttempt} for each, turn whole files into kept files, and pass these
+ * to the {@link PublishQueue}. A worker ends when it has finished the pulls that it took, so that other tasks get their turn.
+ *
+ * <p>Runs on several threads at once and blocks on I/O, but only in private methods. An unexpected failure counts as a failed attempt and
+ * loses no pull.
  */
 final class PullWorker {
+    private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
     /** If a file finds no disk space more often than this, the other files of its change no longer wait for it. */
     private static final int MOST_WITHOUT_ROOM = 3;
 
-    private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
+    private static final long AS_FAST_AS_THE_DISK = 0;
 
-    private final PullerCore core;
+    private final Puller puller;
     private final PullQueue queue;
-    private final MembersWatch members;
-    private final PublishLane publishing;
-    private final NodeLog log;
-    private final Staging staging;
-    private final Exchange exchange;
-    private final Puller.Consequences consequences;
+    /** True if a worker was started but has not asked for work yet. One at a time is enough: a worker that takes pulls starts the next. */
+    private final AtomicBoolean isComing = new AtomicBoolean();
 
-    PullWorker(PullerCore core, MembersWatch members, PublishLane publishing) {
-        this.core = core;
-        this.queue = core.queue();
-        this.members = members;
-        this.publishing = publishing;
-        this.consequences = core.consequences();
-        this.log = core.log();
-        this.staging = new Staging(core);
-        this.exchange = new Exchange(core, staging);
+    private final SerialTask verifying;
+    private final SerialTask checkingMembers;
+    /** Counts the changes of the members or their addresses. */
+    private final AtomicLong memberChanges = new AtomicLong();
+
+    // Used only by checkMembers.
+    private Set<NodeId> checkedMembers = Set.of();
+    private long checkedChanges;
+
+    PullWorker(Puller puller) {
+        this.puller = puller;
+        this.queue = puller.queue;
+        this.verifying = new SerialTask(puller, this::verifyOne);
+        this.checkingMembers = new SerialTask(puller, this::checkMembers);
     }
 
-    /** Starts a worker if there is work for one more. A worker that takes pulls starts the next one. Never blocks. */
+    /** Starts a worker if there is work for one more. */
     void wake() {
-        if (queue.callWorker() && !core.scheduler().tryExecute(this::work)) {
-            queue.workerCame();
-            core.scheduler().schedule(Scheduler.WHEN_FULL, this::wake);
+        if (!isComing.get() && queue.next() != null && isComing.compareAndSet(false, true)) {
+            puller.scheduler.executeSoon(() -> puller.threads.run(this::work));
         }
     }
 
-    private void work() {
-        queue.workerCame();
-        core.active().run(() -> {
-            List<Pull> pulls = queue.take();
-            if (pulls.isEmpty()) {
-                return;
-            }
-            wake(); // there may be more than this worker has taken
-            try {
-                consequences.roomMade();
-                pull(pulls);
-            } finally {
-                queue.done(pulls.get(0));
-                wake();
-            }
-        });
-    }
-
-    // Pulling.
-
-    private void pull(List<Pull> pulls) throws InterruptedException {
-        List<PullAttempt> attempts = shareOnePeer(pulls);
-        List<PullAttempt> whole = new ArrayList<>();
+    private void work() throws InterruptedException {
+        isComing.set(false);
+        List<Pull> pulls = queue.take();
+        if (pulls.isEmpty()) {
+            return;
+        }
         try {
-            List<PullAttempt> open = new ArrayList<>();
-            for (PullAttempt attempt : attempts) {
-                staging.prepare(attempt);
-                if (attempt.hasEnded()) {
-                    conclude(attempt, whole);
-                } else {
-                    open.add(attempt);
-                }
-            }
-            while (!open.isEmpty()) {
-                exchange.ask(open);
-                open.removeIf(attempt -> {
-                    boolean ended = attempt.hasEnded();
-                    if (ended) {
-                        conclude(attempt, whole);
-                    }
-                    return ended;
-                });
-                keep(whole);
-            }
-        } catch (RuntimeException e) {
-            log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
-            for (PullAttempt attempt : attempts) {
-                if (!attempt.isConcluded()) {
-                    attempt.keepStaged();
-                    attempt.end(Verdict.RETRY, "an unexpected failure");
-                    conclude(attempt, whole);
-                }
+            wake(); // there may be more than this worker has taken
+            puller.scan.roomMade();
+            long changesBefore = memberChanges.get();
+            Deque<PullAttempt> attempts = attemptsAtOnePeer(pulls);
+            boolean hasNoPeer = attempts.getFirst().peer() == null;
+            fetch(attempts);
+            if (hasNoPeer && memberChanges.get() != changesBefore) {
+                pulls.forEach(queue::retryNow); // they were in flight when the waiting pulls were retried
+            } else if (hasNoPeer) {
+                checkMembersSoon();
             }
         } finally {
-            for (PullAttempt attempt : attempts) {
-                if (!attempt.isConcluded()) {
-                    attempt.end(Verdict.STOPPED, "interrupted");
-                    conclude(attempt, whole);
-                }
-            }
-            keep(whole);
+            queue.workerDone(pulls);
+            wake();
         }
     }
 
-    /** Resolves the candidates of each pull. Pulls that start at another peer than the first pull go back to the queue. */
-    private List<PullAttempt> shareOnePeer(List<Pull> pulls) {
-        List<PullAttempt> attempts = new ArrayList<>(pulls.size());
+    /** Pulls that start at another peer than the first pull go back to the queue, so that they do not wait for a slow peer. */
+    private Deque<PullAttempt> attemptsAtOnePeer(List<Pull> pulls) {
+        Deque<PullAttempt> attempts = new ArrayDeque<>(pulls.size());
         List<Pull> others = new ArrayList<>();
         for (Pull pull : pulls) {
-            PullAttempt attempt = new PullAttempt(pull, candidates(pull.entry()), log);
+            PullAttempt attempt = new PullAttempt(puller, pull, candidates(pull.entry));
             if (attempts.isEmpty()
-                    || Objects.equals(attempt.peer(), attempts.get(0).peer())) {
+                    || Objects.equals(attempt.peer(), attempts.getFirst().peer())) {
                 attempts.add(attempt);
-                core.times().waitedInQueue(pull);
+                puller.counters.time(pull.queuedAtNanos, PullTimings::waitedInQueue);
             } else {
                 pull.startsAt = attempt.peer();
                 others.add(pull);
@@ -140,58 +107,96 @@ final class PullWorker {
 
     private List<NodeId> candidates(FileEntry entry) {
         try {
-            return List.copyOf(core.peers().resolver().candidates(entry.originNodeId(), entry.path()));
+            return List.copyOf(puller.peers.resolver().candidates(entry.originNodeId(), entry.path()));
         } catch (Throwable e) { // also null, and errors in the application's code
-            log.error(LOG, "the peer resolver failed for {}", entry.version(), e);
+            puller.log.error(LOG, "the peer resolver failed for {}", entry.version(), e);
             return List.of();
         }
     }
 
-    /** Acts on the verdict of an attempt. Adds the attempt to {@code whole} if its file is complete. */
+    private void fetch(Deque<PullAttempt> open) throws InterruptedException {
+        List<PullAttempt> whole = new ArrayList<>();
+        try {
+            for (PullAttempt attempt : open) {
+                attempt.begin();
+            }
+            concludeEnded(open, whole);
+            while (!open.isEmpty()) {
+                PullAttempt.askNextPeer(puller, open);
+                concludeEnded(open, whole);
+                keep(whole);
+            }
+        } catch (RuntimeException e) {
+            puller.log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
+            breakOff(open, Verdict.RETRY, "an unexpected failure");
+        } finally {
+            breakOff(open, Verdict.STOPPED, "interrupted");
+            concludeEnded(open, whole);
+            keep(whole);
+        }
+    }
+
+    private static void breakOff(Deque<PullAttempt> open, Verdict verdict, String reason) {
+        for (PullAttempt attempt : open) {
+            if (!attempt.hasEnded()) {
+                attempt.end(verdict, reason);
+            }
+        }
+    }
+
+    private void concludeEnded(Deque<PullAttempt> open, List<PullAttempt> whole) {
+        for (Iterator<PullAttempt> each = open.iterator(); each.hasNext(); ) {
+            PullAttempt attempt = each.next();
+            if (attempt.hasEnded()) {
+                each.remove();
+                try {
+                    conclude(attempt, whole);
+                } catch (RuntimeException e) {
+                    puller.log.error(LOG, "a step after an attempt at {} failed", attempt.pull.entry.version(), e);
+                }
+            }
+        }
+    }
+
+    /** Acts on the verdict of an attempt. */
     private void conclude(PullAttempt attempt, List<PullAttempt> whole) {
-        Pull pull = attempt.pull();
-        FileEntry entry = attempt.entry();
-        noteAvailability(pull);
-        attempt.concluded();
+        Pull pull = attempt.pull;
+        if (pull.unavailable != isUnavailable(pull)) {
+            queue.setUnavailable(pull, !pull.unavailable);
+        }
         switch (attempt.verdict()) {
-            case PUBLISH -> whole.add(attempt);
+            case WHOLE -> whole.add(attempt);
             case HERE -> {
-                core.counters().add(PullNumber.SKIPPED_LOCAL);
+                puller.counters.add(PullNumber.SKIPPED_LOCAL);
                 queue.end(pull, attempt.reason());
-                consequences.foundHere(entry);
+                puller.arrived(pull.entry);
             }
             case GONE -> {
-                attempt.discardStaged();
-                if (queue.drop(pull, attempt.reason())) {
-                    consequences.gone(entry);
+                if (queue.supersede(pull, attempt.reason())) {
+                    puller.lookAgain(pull.path(), null);
                 }
             }
             case VERIFY -> {
-                queue.toVerify(pull);
-                consequences.toVerify();
+                queue.verifyFirst(pull, attempt.reason());
+                wakeToVerify();
             }
             case RETRY -> {
-                attempt.keepStaged();
+                attempt.closePartial();
                 queue.retry(pull, attempt.reason());
             }
             case RETRY_SOON -> {
-                attempt.keepStaged();
-                if (attempt.hadCandidates()) {
-                    queue.retrySoon(pull, attempt.reason());
-                } else {
-                    queue.retryWithPeers(pull, attempt.reason());
-                    members.foundNobody();
-                }
-                if (core.files().isKept(entry)) {
-                    // Another task fetched the file before it was registered, and the bytes have just arrived.
-                    queue.foundKept(entry);
+                attempt.closePartial();
+                queue.retrySoon(pull, attempt.reason());
+                if (puller.files.isKept(pull.entry)) {
+                    // EarlyFetch began before the file was registered, and has just finished.
+                    queue.foundKept(pull.entry);
                 }
             }
             case NO_ROOM -> {
-                attempt.keepStaged();
+                attempt.closePartial();
                 queue.noRoom(pull, attempt.reason());
                 if (pull.uncounted > MOST_WITHOUT_ROOM) {
-                    consequences.withoutRoom(entry);
+                    puller.publishQueue.giveUpChangeOf(pull.entry);
                 }
             }
             case STOPPED -> stopped(attempt);
@@ -200,33 +205,22 @@ final class PullWorker {
 
     /** Deletes the bytes if nobody wants the version any more. Otherwise they stay on disk for the next attempt. */
     private void stopped(PullAttempt attempt) {
-        if (queue.hasEnded(attempt.pull())) {
-            attempt.discardStaged();
+        if (attempt.pull.hasEnded()) {
+            attempt.discardPartial();
         } else {
-            attempt.keepStaged();
-            queue.retrySoon(attempt.pull(), attempt.reason());
+            attempt.closePartial();
+            queue.retrySoon(attempt.pull, attempt.reason());
         }
     }
 
-    private void noteAvailability(Pull pull) {
-        queue.setUnavailable(pull, !pull.withoutFile.isEmpty() && isWithoutFile(members.members(), pull));
-    }
-
-    /** Returns true if the members are known, and all others have answered that they do not have the file. */
-    private boolean isWithoutFile(Set<NodeId> everybody, Pull pull) {
-        Set<NodeId> others = new HashSet<>(everybody);
-        others.remove(core.config().selfNodeId());
-        return !everybody.isEmpty() && pull.withoutFile.containsAll(others);
-    }
-
-    /** Makes files durable together, which is cheaper than one by one, and empties the list. */
+    /** Turns whole files into kept files, passes them on, and empties the list. The files share their fsyncs and their switch. */
     private void keep(List<PullAttempt> whole) throws InterruptedException {
         List<PullAttempt> wanted = new ArrayList<>(whole.size());
         for (PullAttempt attempt : whole) {
-            if (queue.proceed(attempt.pull(), PullState.PUBLISHING, "whole and verified")) {
-                wanted.add(attempt);
-            } else {
+            if (attempt.pull.cancelled) {
                 stopped(attempt);
+            } else {
+                wanted.add(attempt);
             }
         }
         whole.clear();
@@ -235,24 +229,127 @@ final class PullWorker {
         }
         List<Optional<StorageException>> failures = List.of();
         try {
-            failures = core.files().keep(wanted.stream().map(PullAttempt::whole).toList());
+            failures = puller.files.keep(wanted.stream().map(PullAttempt::whole).toList());
         } catch (RuntimeException e) {
-            log.error(LOG, "making files durable failed unexpectedly; will retry", e);
+            puller.log.error(LOG, "making files durable failed unexpectedly; will retry", e);
         } finally {
             for (int i = 0; i < wanted.size(); i++) {
-                Pull pull = wanted.get(i).pull();
-                wanted.get(i).keepStaged();
+                Pull pull = wanted.get(i).pull;
+                wanted.get(i).closePartial();
                 if (i >= failures.size()) {
                     queue.retry(pull, "making the file durable failed unexpectedly");
                 } else if (failures.get(i).isPresent()) {
-                    publishing.failed(pull, failures.get(i).get());
+                    puller.publishQueue.failed(pull, failures.get(i).get());
                 } else {
-                    queue.kept(pull);
+                    puller.publishQueue.add(pull);
                 }
             }
+            puller.publishQueue.wake();
         }
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted while files were made durable");
         }
+    }
+
+    // Files of unknown content.
+
+    /** Hashes the files that wait for it, one at a time. So a node that lost its journal reads its disk instead of the network. */
+    void wakeToVerify() {
+        verifying.request();
+    }
+
+    private void verifyOne() throws InterruptedException {
+        Pull pull = queue.takeToVerify();
+        if (pull == null) {
+            return;
+        }
+        verifying.request();
+        puller.scan.roomMade();
+        FileEntry entry = pull.entry;
+        try {
+            long begun = puller.scheduler.nanoTime();
+            LocalFiles.Presence presence = puller.files.verify(entry, AS_FAST_AS_THE_DISK);
+            puller.counters.time(begun, (timings, took) -> timings.verified(entry.sizeBytes(), took));
+            if (presence == LocalFiles.Presence.HERE) {
+                queue.end(pull, "the file here is this version");
+                puller.arrived(entry);
+            } else {
+                doubt(entry);
+                pull.hashedHere = true;
+                queue.putBack(List.of(pull), "the file here has other content");
+            }
+        } catch (StorageException e) {
+            puller.counters.storageFailure(LOG, "cannot verify {}, so this node fetches it again", entry.version(), e);
+            try {
+                doubt(entry);
+            } catch (StorageException again) {
+                puller.counters.storageFailure(LOG, "cannot mark {} for verification", entry.version(), again);
+            }
+            queue.unreadable(pull);
+        } finally {
+            if (pull.state() == Pull.State.VERIFYING) {
+                queue.retry(pull, "cannot verify the file here");
+            }
+        }
+    }
+
+    /** Marks the journal's record as doubtful. Otherwise the next attempt would trust the record. */
+    private void doubt(FileEntry entry) throws StorageException {
+        if (puller.files.isPublished(entry)) {
+            puller.files.doubt(entry.path(), entry.sha256());
+        }
+    }
+
+    // Members.
+
+    /** Retries all waiting pulls, because the members or their addresses have changed. */
+    void membersChanged() {
+        memberChanges.incrementAndGet();
+        checkingMembers.request();
+    }
+
+    /** Looks for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
+    private void checkMembersSoon() {
+        if (queue.retries() > 0) {
+            checkingMembers.requestIn(puller.config.initialBackoff());
+        }
+    }
+
+    private void checkMembers() {
+        long changes = memberChanges.get();
+        Set<NodeId> now = members();
+        if (!now.equals(checkedMembers)) {
+            checkedMembers = Set.copyOf(now);
+            membersChanged();
+        } else if (changes != checkedChanges) {
+            checkedChanges = changes;
+            puller.counters.forgetAllBut(now);
+            queue.retryAllNow();
+        } else {
+            checkMembersSoon();
+        }
+    }
+
+    /** Returns true if the members are known, and all others have answered that they do not have the file. */
+    private boolean isUnavailable(Pull pull) {
+        Set<NodeId> members = pull.withoutFile.isEmpty() ? Set.of() : members();
+        return !members.isEmpty()
+                && members.stream()
+                        .allMatch(member ->
+                                pull.withoutFile.contains(member) || member.equals(puller.config.selfNodeId()));
+    }
+
+    /** The current members; empty if they are unknown. */
+    private Set<NodeId> members() {
+        try {
+            return puller.peers.membership().members();
+        } catch (RuntimeException e) {
+            puller.log.error(LOG, "cannot read the list of members", e);
+            return Set.of();
+        }
+    }
+
+    void close() {
+        checkingMembers.close();
     }
 }

@@ -10,14 +10,15 @@ import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -38,6 +39,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
 
     private static final Duration DRAIN_POLL = Duration.ofMillis(5);
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
     private enum Life {
         NEW,
@@ -45,68 +47,64 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         CLOSED
     }
 
-    private final PullerCore core;
-    private final PullWorker worker;
-    private final Removals removals;
-    private final CatchUpScan scan;
-    private final CompletableFuture<Void> opened;
-    private final Verification verification;
-    private final Scrub scrub;
-    private final LocalWaiters waiters;
-    private final Announcements announcements;
-    private final SerialTask readinessLane;
-    private final MembersWatch members;
-    private final PublishLane publishing;
-    private final EarlyFetch earlyFetch;
+    // The surroundings.
+    final PullerConfig config;
+    final ManifestView manifest;
+    final LocalFiles files;
+    final PullerPeers peers;
+    final Scheduler scheduler;
+    final InstantSource wallClock;
+    final NodeLog log;
+    final ActiveThreads threads;
+    final Backoff backoff;
 
+    // The parts that a file passes, in order. The parts call each other through these fields.
+    final Changes changes;
+    final PullQueue queue;
+    final PullWorker worker;
+    final PublishQueue publishQueue;
+
+    // The other parts.
+    final Announcements announcements;
+    final Readiness readiness;
+    final Counters counters;
+    final Removals removals;
+    final CatchUpScan scan;
+    private final Scrub scrub;
+    private final EarlyFetch earlyFetch;
+    private final LocalWaiters waiters;
+
+    private final CompletableFuture<Void> opened;
     /** True once this process's writer session is open. Until then the manifest may be out of date. */
     private volatile boolean hearsChanges;
-
-    /** A log index. Readers may see a part of a change until all files up to this index are here. */
-    private volatile long mixedUpTo = -1;
 
     private Life life = Life.NEW;
 
     /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
     public Puller(PullerConfig config, ManifestView manifest, LocalFiles files, PullerPeers peers, PullerHost host) {
-        Scheduler scheduler = host.scheduler();
-        Consequences consequences = new Consequences();
-        NodeLog log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
-        ActiveThreads active = new ActiveThreads(log + ": puller", scheduler);
-        Counters counters = new Counters();
-        Backoff backoff = new Backoff(host.random());
-        Readiness readiness = new Readiness(manifest, scheduler, consequences);
-        StepTimes times = new StepTimes(config.timings(), scheduler, log);
-        Changes changes = new Changes(entry -> files.isPublished(entry) || files.isKept(entry));
-        core = new PullerCore(
-                config,
-                manifest,
-                files,
-                peers,
-                scheduler,
-                host.wallClock(),
-                active,
-                new PullQueue(config, scheduler, backoff, counters, readiness, changes, consequences),
-                changes,
-                readiness,
-                counters,
-                new PeerCounters(),
-                times,
-                backoff,
-                log,
-                consequences);
-        waiters = new LocalWaiters(scheduler::executeSoon);
-        members = new MembersWatch(core);
-        announcements = new Announcements(host, files, log);
-        publishing = new PublishLane(core);
-        worker = new PullWorker(core, members, publishing);
-        earlyFetch = new EarlyFetch(core);
-        removals = new Removals(core);
-        scan = new CatchUpScan(core, removals);
+        this.config = config;
+        this.manifest = manifest;
+        this.files = files;
+        this.peers = peers;
+        scheduler = host.scheduler();
+        wallClock = host.wallClock();
         opened = host.opened();
-        verification = new Verification(core);
-        scrub = new Scrub(core, removals);
-        readinessLane = new SerialTask(core, () -> announcements.readiness(readiness.isReady()));
+        log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
+        threads = new ActiveThreads(log + ": puller", scheduler);
+        backoff = new Backoff(host.random());
+        // The constructor of a part may read only the fields that are set above it.
+        changes = new Changes(entry -> files.isPublished(entry) || files.isKept(entry));
+        queue = new PullQueue(this);
+        worker = new PullWorker(this);
+        publishQueue = new PublishQueue(this);
+        announcements = new Announcements(host, files, log);
+        readiness = new Readiness(this);
+        counters = new Counters(this);
+        removals = new Removals(this);
+        scan = new CatchUpScan(this);
+        scrub = new Scrub(this);
+        earlyFetch = new EarlyFetch(this);
+        waiters = new LocalWaiters(scheduler::executeSoon);
     }
 
     /**
@@ -130,7 +128,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Cancels running fetches and waits for the workers, at most {@link PullerConfig#closeTimeout()}. Staged bytes stay on disk for the
+     * Cancels running fetches and waits for the workers, at most 30 s. Partial files stay on disk for the
      * next start. Holds no lock while it waits. Idempotent, and safe before {@link #start()}.
      */
     @Override
@@ -141,14 +139,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             }
             life = Life.CLOSED;
         }
-        core.readiness().close();
+        readiness.close();
         announcements.close();
         scan.close();
-        members.close();
+        worker.close();
         scrub.close();
         removals.close();
-        core.queue().close();
-        core.active().close(core.config().closeTimeout());
+        queue.close();
+        threads.close(CLOSE_TIMEOUT);
         waiters.close();
     }
 
@@ -156,7 +154,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private void sessionOpened() {
         if (isStarted()) {
             // This comes before the first scan, so that each change is either heard or found by the scan.
-            core.changes().compare();
+            changes.compare();
             hearsChanges = true;
             scan.opened();
         }
@@ -168,45 +166,44 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
         boolean isOneStep = hearsChanges && follow(puts, deletes);
         for (FileEntry removed : deletes) {
-            core.queue().deleted(removed.path(), at);
+            queue.deleted(removed.path(), at);
             if (hearsChanges && !isOneStep) {
                 removals.add(removed.path());
             }
         }
         puts.forEach(this::enqueue);
         if (!deletes.isEmpty()) {
-            core.files().deregistered(deletes);
+            files.deregistered(deletes);
             scan.roomMade();
         }
         if (isOneStep) {
-            publishing.request();
+            publishQueue.wake();
         }
     }
 
     /** Returns true if these paths change in one step. A single path needs no such step, unless an unfinished change has it too. */
     private boolean follow(List<FileEntry> puts, List<FileEntry> deletes) {
-        Changes changes = core.changes();
+        if (puts.size() + deletes.size() == 1) {
+            FileEntry only = puts.isEmpty() ? deletes.get(0) : puts.get(0);
+            if (!changes.has(only.path())) {
+                return false;
+            }
+        }
         Changes.State change = new Changes.State();
         deletes.forEach(file -> change.delete(file.path()));
         for (FileEntry put : puts) {
-            if (core.wants(put)) {
+            if (wants(put)) {
                 change.put(put);
             } else {
                 // This file will not be pulled, but its path still connects changes.
                 change.delete(put.path());
             }
         }
-        boolean isAlone = change.paths().size() == 1
-                && !changes.has(change.paths().keySet().iterator().next());
-        if (isAlone) {
-            return false;
-        }
         if (changes.size() > CatchUpScan.MOST_CHANGING) {
-            core.log()
-                    .warn(
-                            LOG,
-                            "this node is more than {} paths behind: readers may see part of a change until it has caught up",
-                            CatchUpScan.MOST_CHANGING);
+            log.warn(
+                    LOG,
+                    "this node is more than {} paths behind: readers may see part of a change until it has caught up",
+                    CatchUpScan.MOST_CHANGING);
             replaced();
             return false;
         }
@@ -223,15 +220,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (!hearsChanges) {
             return;
         }
-        if (!core.wants(entry)) {
-            core.counters().add(PullNumber.SKIPPED_UNWANTED);
-            core.queue().deleted(entry.path(), entry.contentLsn());
+        if (!wants(entry)) {
+            counters.add(PullNumber.SKIPPED_UNWANTED);
+            queue.deleted(entry.path(), entry.contentLsn());
             scan.roomMade();
             removals.add(entry.path());
-        } else if (core.files().isPublished(entry)) {
-            boolean own = entry.originNodeId().equals(core.config().selfNodeId());
-            core.counters().add(own ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
-            core.queue().foundHere(entry.version());
+        } else if (files.isPublished(entry)) {
+            counters.add(isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
+            queue.foundHere(entry);
             scan.roomMade();
             waiters.arrived(entry);
         } else {
@@ -240,14 +236,27 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     private void offer(FileEntry entry) {
-        PullQueue.Offer offer = core.files().isKept(entry)
-                ? core.queue().offerKept(entry)
-                : core.queue().offer(entry, Occasion.ANNOUNCED);
+        PullQueue.Offer offer = files.isKept(entry) ? queue.offerKept(entry) : queue.offer(entry, Occasion.REGISTERED);
         if (offer == PullQueue.Offer.DUPLICATE) {
-            core.counters().add(PullNumber.SKIPPED_DUPLICATE);
+            counters.add(PullNumber.SKIPPED_DUPLICATE);
         } else if (offer == PullQueue.Offer.FULL) {
-            core.queue().deferred(entry.contentLsn());
+            queue.defer(entry);
         }
+    }
+
+    /** The file is at its path: it was just published, or found there. */
+    void arrived(FileEntry entry) {
+        if (changes.arrived(entry)) {
+            publishQueue.wake();
+        }
+        waiters.arrived(entry);
+        lookAgain(entry.path(), entry);
+    }
+
+    /** The file has lost its path. */
+    void removed(PublishedFile file) {
+        announcements.removed(file.entry());
+        lookAgain(file.path(), null);
     }
 
     /**
@@ -256,8 +265,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      *
      * @param here the file that the path has now; null if it has none
      */
-    private void lookAgain(FilePath path, @Nullable FileEntry here) {
-        FileEntry registered = core.manifest().get(path);
+    void lookAgain(FilePath path, @Nullable FileEntry here) {
+        FileEntry registered = manifest.get(path);
         if (registered != null && (here == null || !registered.hasContentOf(here))) {
             enqueue(registered);
         } else if (registered == null && here != null && hearsChanges) {
@@ -268,8 +277,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** Starts a new scan, which finds missing files and files to remove. */
     @Override
     public void replaced() {
-        core.changes().compare();
-        core.readiness().replaced();
+        changes.compare();
+        readiness.replaced();
         if (isStarted()) {
             scan.requestAnew();
         }
@@ -277,7 +286,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Says whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
     public void followsLog(boolean now) {
-        core.readiness().followsLog(now);
+        readiness.followsLog(now);
     }
 
     private synchronized boolean isStarted() {
@@ -287,17 +296,27 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** Returns true if this node should have the file: the filter wants it, or this node wrote it. */
     @Override
     public boolean wants(FileEntry entry) {
-        return core.wants(entry);
+        try {
+            // An own file may be the only copy, and its put completes when the file is published.
+            return isOwn(entry) || config.filter().wants(entry.path(), entry.attributes());
+        } catch (Throwable e) { // an error would end the apply thread, and the server with it
+            log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);
+            return true;
+        }
+    }
+
+    boolean isOwn(FileEntry entry) {
+        return entry.originNodeId().equals(config.selfNodeId());
     }
 
     @Override
     public boolean isChanging(FilePath path) {
-        return core.changes().has(path);
+        return changes.has(path);
     }
 
     @Override
     public List<FileEntry> awaited(FilePath path) {
-        return core.changes().awaited(path);
+        return changes.awaited(path);
     }
 
     // Requests.
@@ -308,14 +327,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     public void runCatchUp() {
         if (isStarted()) {
-            core.queue().wakeWaiting();
+            queue.retryAllNow();
             scan.request();
         }
     }
 
     /** The members or their addresses have changed. Pulls that wait for peers are retried at once. Never blocks. */
     public void topologyChanged() {
-        members.changed();
+        worker.membersChanged();
     }
 
     /**
@@ -324,8 +343,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * attempt. Never blocks.
      */
     public void pause() {
-        if (core.queue().pause()) {
-            core.log().info(LOG, "pulling is paused until resume() or a restart");
+        if (queue.setPaused(true)) {
+            log.info(LOG, "pulling is paused until resume() or a restart");
         }
     }
 
@@ -335,10 +354,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @return true if no pull is running any more
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        Scheduler scheduler = core.scheduler();
         long begun = scheduler.nanoTime();
         pause();
-        while (!core.queue().isAtRest()) {
+        while (!queue.isAtRest()) {
             if (scheduler.nanoTime() - begun >= timeout.toNanos()) {
                 return false;
             }
@@ -349,8 +367,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Ends {@link #pause()} and {@link #drain}. Never blocks. */
     public void resume() {
-        if (core.queue().resume()) {
-            core.log().info(LOG, "pulling has resumed");
+        if (queue.setPaused(false)) {
+            worker.wake();
+            log.info(LOG, "pulling has resumed");
         }
     }
 
@@ -364,11 +383,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (!wants(entry)) {
             return false;
         }
-        if (core.queue().offer(entry, Occasion.DOUBT) == PullQueue.Offer.FULL) {
-            core.counters().add(PullNumber.DEFERRED);
+        if (queue.offer(entry, Occasion.DOUBT) == PullQueue.Offer.FULL) {
+            counters.add(PullNumber.DEFERRED);
             scan.requestSoon();
         } else {
-            verification.request();
+            worker.wakeToVerify();
         }
         return true;
     }
@@ -380,15 +399,15 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Lsn atLeast) {
         CompletableFuture<FileEntry> future = waiters.await(path, atLeast);
-        FileEntry entry = core.manifest().get(path);
-        if (entry != null && core.files().isPublished(entry)) {
+        FileEntry entry = manifest.get(path);
+        if (entry != null && files.isPublished(entry)) {
             waiters.arrived(entry);
         }
         return future;
     }
 
     /**
-     * Fetches files that {@code asker} is about to register, and promises to keep them until the present round of the manifest is over.
+     * Fetches files that {@code asker} is about to register, and promises to hold them until the present round of the manifest is over.
      * Blocks until the small files are here. Larger files are fetched in the background, and the asker asks again. While pulling is paused,
      * the answer is always busy.
      *
@@ -396,8 +415,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     public List<HoldAnswer> hold(NodeId asker, List<FileToHold> files) {
         // The present round is unknown until this process's writer session is open.
-        boolean mayHold =
-                hearsChanges && core.manifest().isSettled() && !core.queue().isHeld();
+        boolean mayHold = hearsChanges && manifest.isSettled() && !queue.isStopped();
         return mayHold ? earlyFetch.hold(asker, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
     }
 
@@ -410,17 +428,17 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * Lock-free.
      */
     public boolean fullyCaughtUp() {
-        return core.readiness().isReady();
+        return readiness.isReady();
     }
 
     /** Returns true once a scan has finished, and stays true. Lock-free. */
     public boolean catchUpCompleted() {
-        return core.readiness().isCompleted();
+        return readiness.isCompleted();
     }
 
     /** The log index up to which every file of the manifest is here; -1 if that is not known. Lock-free. */
     public long caughtUpIndex() {
-        return core.readiness().caughtUpIndex();
+        return readiness.caughtUpIndex();
     }
 
     /**
@@ -428,30 +446,27 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * and while the disk has no room for both the old and the new files of a change. Lock-free.
      */
     public boolean showsWholeChanges() {
-        return core.readiness().hasCaughtUp() && caughtUpIndex() >= mixedUpTo;
+        return readiness.showsWholeChanges();
     }
 
     /** The current numbers. */
     public PullerStats stats() {
-        Map<PullNumber, Long> numbers = core.counters().snapshot();
-        core.queue().addTo(numbers);
-        scan.addTo(numbers);
-        return new PullerStats(numbers, core.peerCounters().snapshot());
+        return counters.stats();
     }
 
     /** Up to {@code limit} versions that no member has, as every member has answered. */
     public List<FileVersion> unavailable(int limit) {
-        return core.queue().all().stream()
+        return queue.all().stream()
                 .filter(pull -> pull.unavailable)
                 .limit(limit)
-                .map(pull -> pull.entry().version())
+                .map(pull -> pull.entry.version())
                 .toList();
     }
 
     /** Up to {@code limit} missing files whose last attempt failed, oldest first. */
     public List<PullFailure> failures(int limit) {
-        long now = core.scheduler().nanoTime();
-        return core.queue().all().stream()
+        long now = scheduler.nanoTime();
+        return queue.all().stream()
                 .filter(pull -> pull.missing && pull.lastReason != null)
                 .limit(limit)
                 .map(pull -> pull.failure(now))
@@ -460,107 +475,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. */
     public Optional<String> problem() {
-        return Optional.ofNullable(core.files().distrust());
+        return Optional.ofNullable(files.distrust());
     }
 
     @Override
     public String toString() {
-        return core.log() + ": puller";
-    }
-
-    /** Tells the parts of this puller what another part has done. No method blocks. Called only after construction. */
-    final class Consequences {
-        /** The queue may have work for another worker. */
-        void workQueued() {
-            worker.wake();
-        }
-
-        /** The queue may have files to publish. */
-        void filesComplete() {
-            publishing.request();
-        }
-
-        /** This node has become ready, or is not ready any more. Called under locks. */
-        void readinessChanged() {
-            readinessLane.request();
-        }
-
-        /** The queue had no room for a missing file that was not tried yet. A scan has to find it. Called under locks. */
-        void deferred() {
-            scan.requestSoon();
-        }
-
-        /** Other work was dropped from memory. A scan has to find it again. May be called under locks. */
-        void forgotten() {
-            scan.requestLater();
-        }
-
-        /** The version was published. {@code replaced} is the previous file at the path, or null. */
-        void published(FileEntry entry, @Nullable PublishedFile replaced) {
-            announcements.published(entry, replaced);
-            foundHere(entry);
-        }
-
-        /** The version was found here. */
-        void foundHere(FileEntry entry) {
-            if (core.changes().arrived(entry)) {
-                publishing.request();
-            }
-            waiters.arrived(entry);
-            lookAgain(entry.path(), entry);
-        }
-
-        /** The manifest no longer has this version. It may have another one. */
-        void gone(FileEntry entry) {
-            lookAgain(entry.path(), null);
-        }
-
-        /** The file was removed. Its path may have been registered again meanwhile. */
-        void removed(PublishedFile file) {
-            announcements.removed(file.entry());
-            lookAgain(file.path(), null);
-        }
-
-        /** A file waits to be hashed. */
-        void toVerify() {
-            verification.request();
-        }
-
-        /** Several tries found no disk space for the file. */
-        void withoutRoom(FileEntry entry) {
-            Changes.State given = core.changes().giveUp(entry.path());
-            if (given != null) {
-                core.log()
-                        .warn(
-                                LOG,
-                                "no room for {} beside the old files: this node applies the change file by file, so readers may see part of it",
-                                entry.version());
-                changeOneByOne(given);
-            }
-        }
-
-        /** The change after a start or an installed snapshot is still incomplete, and readers have waited long enough. */
-        void takesLong(Changes.State difference) {
-            Changes.State given = core.changes().giveUp(difference);
-            if (given != null) {
-                core.log()
-                        .info(
-                                LOG,
-                                "catching up takes long: this node now publishes each file as soon as it is complete, so readers"
-                                        + " may see part of a change until the node is ready");
-                changeOneByOne(given);
-            }
-        }
-
-        private void changeOneByOne(Changes.State given) {
-            mixedUpTo = core.manifest().appliedIndex();
-            given.removed().forEach(removals::add);
-            core.queue().settle(given.paths().keySet());
-        }
-
-        /** The queue has become shorter. */
-        void roomMade() {
-            scan.roomMade();
-        }
+        return log + ": puller";
     }
 }

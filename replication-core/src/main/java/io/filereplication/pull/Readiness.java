@@ -2,72 +2,86 @@ package io.filereplication.pull;
 
 import io.filereplication.Lsn;
 import io.filereplication.ManifestView;
-import io.filereplication.time.Ticker;
-import java.util.Comparator;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.TreeSet;
 
 /**
  * Knows whether this node has the files that it should have. The queue and the scan report missing files here.
  *
- * <p>This node is ready when it follows the log, a scan that began after the last installed snapshot has finished, all files that a scan
- * found missing are here, and no path is blocked. No scan begins before this process's writer session is open. A missing version is <em>lost</em> if memory
- * had no room for it: then only a scan finds it again.
+ * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the files that scans found
+ * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
+ * counts as missing until a scan that began later has finished.
  *
  * <p>Thread-safe. Changes take the lock of this object for a moment. Reads of the readiness take no lock.
  */
 final class Readiness {
+    private static final long NONE = Long.MAX_VALUE;
+
+    private final Puller puller;
     private final ManifestView manifest;
-    private final Ticker ticker;
-    private final Puller.Consequences consequences;
-    /** Versions known to be missing. */
-    private final TreeSet<Lsn> missing = new TreeSet<>(Comparator.naturalOrder());
+    private final SerialTask announcing;
 
-    private volatile boolean followsLog = true;
-    /** The number of complete files whose paths are blocked. */
-    private volatile int blocked;
+    /** The versions of the pulls whose files are missing. */
+    private final TreeSet<Lsn> missing = new TreeSet<>();
+    /** The pulls that must end before this node has caught up. */
+    private final Set<Pull> awaited = new HashSet<>();
 
-    private boolean closed;
-    private boolean scanCounts;
-    private boolean scanDone;
-    private boolean lostSinceScanBegan;
-    private long lostCount;
-    private int outstanding;
+    private final Set<Pull> blocked = new HashSet<>();
+
+    private Deferred beforeScan = Deferred.NOTHING;
+    private Deferred sinceScan = Deferred.NOTHING;
+    /** The applied index when the last scan began. */
     private long scanIndex = -1;
-    private long lostBefore = Long.MAX_VALUE;
-    private long lostSince = Long.MAX_VALUE;
-    /** The time when the first version behind {@link #lostBefore} was lost; meaningless if there is none. */
-    private long lostBeforeNanos;
+    /** True if the last scan began after the last installed snapshot. */
+    private boolean scanCounts;
 
-    private long lostSinceNanos;
+    private boolean scanDone;
+    private boolean followsLog = true;
+    private boolean closed;
 
-    private volatile boolean ready;
     private volatile boolean completed;
-    private volatile long firstMissing = Long.MAX_VALUE;
+    private volatile boolean caughtUp;
+    private volatile boolean ready;
+    private volatile long firstMissing = NONE;
+    /** The limit of {@link #caughtUpIndex} while this node has not caught up. */
     private volatile long frozen = -1;
+    /** A log index. Readers may see a part of a change until all files up to this index are here. */
+    private volatile long mixedUpTo = -1;
 
-    Readiness(ManifestView manifest, Ticker ticker, Puller.Consequences consequences) {
-        this.manifest = manifest;
-        this.ticker = ticker;
-        this.consequences = consequences;
+    /**
+     * The versions that were deferred in some period.
+     *
+     * @param index their lowest log index
+     * @param atNanos the time when the first one was deferred
+     * @param foundByScan true if a scan had found one of them missing
+     */
+    private record Deferred(long count, long index, long atNanos, boolean foundByScan) {
+        static final Deferred NOTHING = new Deferred(0, NONE, 0, false);
+
+        Deferred plus(Deferred later) {
+            return count == 0
+                    ? later
+                    : new Deferred(
+                            count + later.count,
+                            Math.min(index, later.index),
+                            atNanos,
+                            foundByScan || later.foundByScan);
+        }
+    }
+
+    Readiness(Puller puller) {
+        this.puller = puller;
+        this.manifest = puller.manifest;
+        this.announcing = new SerialTask(puller, () -> puller.announcements.readiness(ready));
     }
 
     boolean isReady() {
-        return ready && followsLog && blocked == 0;
-    }
-
-    /** Returns true from the moment when a scan has found everything here until the next installed snapshot, even if this node does not follow the log or a path is blocked. */
-    boolean hasCaughtUp() {
         return ready;
     }
 
-    /** Says whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
-    synchronized void followsLog(boolean now) {
-        if (followsLog != now) {
-            followsLog = now;
-            if (ready) {
-                consequences.readinessChanged();
-            }
-        }
+    boolean showsWholeChanges() {
+        return caughtUp && caughtUpIndex() >= mixedUpTo;
     }
 
     boolean isCompleted() {
@@ -80,125 +94,106 @@ final class Readiness {
      */
     long caughtUpIndex() {
         long applied = manifest.appliedIndex();
-        boolean current = ready && manifest.isSettled();
+        boolean current = caughtUp && manifest.isSettled();
         return Math.min(current ? applied : frozen, firstMissing - 1);
     }
 
-    /** The manifest was replaced, so this node is not ready. {@link #caughtUpIndex} keeps what was certain when the last scan began. */
-    synchronized void replaced() {
-        scanCounts = false;
-        scanDone = false;
-        if (ready) {
-            frozen = Math.max(frozen, Math.min(scanIndex, firstMissing - 1));
-            ready = false;
-            consequences.readinessChanged();
+    /** The age of the oldest deferred version; 0 if there is none. */
+    synchronized long oldestDeferredNanos(long now) {
+        Deferred all = beforeScan.plus(sinceScan);
+        return all.count() == 0 ? 0 : now - all.atNanos();
+    }
+
+    /** The number of versions that were deferred since the last scan began. */
+    synchronized long deferredCount() {
+        return sinceScan.count();
+    }
+
+    // Reports.
+
+    /** Reads the facts of a pull again. The queue calls this under its lock, for the last time when the pull ends. */
+    synchronized void update(Pull pull) {
+        include(missing, pull.entry.contentLsn(), pull.missing);
+        include(awaited, pull, pull.foundByScan && (!pull.unavailable || puller.config.unavailableBlocksReadiness()));
+        include(blocked, pull, pull.blocked);
+        evaluate();
+    }
+
+    private static <T> void include(Set<T> set, T element, boolean is) {
+        if (is) {
+            set.add(element);
+        } else if (!set.isEmpty()) {
+            set.remove(element);
         }
     }
 
-    /** The puller closes, so missing files are no longer detected. {@link #caughtUpIndex} stops growing. */
-    synchronized void close() {
-        if (ready) {
-            frozen = Math.max(frozen, Math.min(manifest.appliedIndex(), firstMissing - 1));
-            ready = false;
-        }
-        closed = true;
+    /** {@code version} is missing, and the queue has no room for its pull. */
+    synchronized void deferred(Lsn version, boolean foundByScan) {
+        sinceScan = sinceScan.plus(new Deferred(1, version.index(), puller.scheduler.nanoTime(), foundByScan));
+        evaluate();
     }
 
     synchronized void scanBegan() {
         scanCounts = true;
         scanDone = false;
-        lostSinceScanBegan = false;
-        lostCount = 0;
-        if (lostBefore == Long.MAX_VALUE) {
-            lostBeforeNanos = lostSinceNanos;
-        }
-        lostBefore = Math.min(lostBefore, lostSince);
-        lostSince = Long.MAX_VALUE;
+        beforeScan = beforeScan.plus(sinceScan);
+        sinceScan = Deferred.NOTHING;
         scanIndex = manifest.appliedIndex();
     }
 
-    /** Returns true if nothing was lost during the scan. */
+    /** Returns true if nothing was deferred during the scan. */
     synchronized boolean scanFinished() {
         completed = true;
         if (scanCounts) {
             scanDone = true;
-            lostBefore = Long.MAX_VALUE;
-            updateFirstMissing();
+            beforeScan = Deferred.NOTHING;
             evaluate();
         }
-        return lostSince == Long.MAX_VALUE;
+        return sinceScan.count() == 0;
     }
 
-    /** {@code version} is missing. */
-    synchronized void missing(Lsn version) {
-        missing.add(version);
-        updateFirstMissing();
-    }
-
-    /** {@code version} is here, or is no longer in the manifest. */
-    synchronized void notMissing(Lsn version) {
-        missing.remove(version);
-        updateFirstMissing();
-    }
-
-    /** {@code version} is missing and found no room in the queue. {@code gating} is true if readiness must wait for it. */
-    synchronized void deferred(Lsn version, boolean gating) {
-        forget(version, gating);
-        consequences.deferred();
-    }
-
-    /** {@code version} was tried without success and found no room to wait for a retry. */
-    synchronized void lost(Lsn version, boolean gating) {
-        forget(version, gating);
-        consequences.forgotten();
-    }
-
-    private void forget(Lsn version, boolean gating) {
-        if (lostSince == Long.MAX_VALUE) {
-            lostSinceNanos = ticker.nanoTime();
-        }
-        lostSince = Math.min(lostSince, version.index());
-        lostCount++;
-        lostSinceScanBegan |= gating;
-        updateFirstMissing();
-    }
-
-    /** The age of the oldest loss that only a scan can repair; 0 if there is none. */
-    synchronized long oldestLostNanos(long now) {
-        long before = lostBefore == Long.MAX_VALUE ? 0 : now - lostBeforeNanos;
-        long since = lostSince == Long.MAX_VALUE ? 0 : now - lostSinceNanos;
-        return Math.max(before, since);
-    }
-
-    /** How many versions were lost since the last scan began. */
-    synchronized long lostCount() {
-        return lostCount;
-    }
-
-    /** Changes the number of pulls for which readiness waits. */
-    synchronized void outstanding(int by) {
-        outstanding += by;
+    /** Says whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
+    synchronized void followsLog(boolean now) {
+        followsLog = now;
         evaluate();
     }
 
-    /** Changes the number of complete files whose paths are blocked. This does not change {@link #caughtUpIndex}. */
-    synchronized void blocked(int by) {
-        boolean was = isReady();
-        blocked += by;
-        if (was != isReady()) {
-            consequences.readinessChanged();
+    /** The files of a change will appear one by one. */
+    void changeGivenUp() {
+        mixedUpTo = manifest.appliedIndex();
+    }
+
+    /** The manifest was replaced. {@link #caughtUpIndex} stays at the index that was certain when the last scan began. */
+    synchronized void replaced() {
+        scanCounts = false;
+        scanDone = false;
+        freezeAt(scanIndex);
+    }
+
+    /** The puller closes, so missing files are no longer detected. {@link #caughtUpIndex} stops growing. */
+    synchronized void close() {
+        closed = true;
+        freezeAt(manifest.appliedIndex());
+    }
+
+    private void freezeAt(long index) {
+        if (caughtUp) {
+            frozen = Math.max(frozen, Math.min(index, firstMissing - 1));
+            caughtUp = false;
+            evaluate();
         }
     }
 
-    private void updateFirstMissing() {
-        long first = missing.isEmpty() ? Long.MAX_VALUE : missing.first().index();
-        firstMissing = Math.min(first, Math.min(lostBefore, lostSince));
-    }
-
     private void evaluate() {
-        if (!closed && !ready && scanDone && outstanding == 0 && !lostSinceScanBegan) {
-            ready = true;
-            consequences.readinessChanged();
+        long firstDeferred = Math.min(beforeScan.index(), sinceScan.index());
+        firstMissing = Math.min(missing.isEmpty() ? NONE : missing.first().index(), firstDeferred);
+        if (!closed && scanDone && awaited.isEmpty() && !sinceScan.foundByScan()) {
+            caughtUp = true;
+        }
+        boolean was = ready;
+        ready = caughtUp && followsLog && blocked.isEmpty();
+        if (ready != was && !closed) {
+            announcing.request();
         }
     }
 }

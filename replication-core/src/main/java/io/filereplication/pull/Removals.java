@@ -27,32 +27,32 @@ final class Removals {
     private static final int AT_A_TIME = 1_000;
     private static final Duration UNSETTLED_PAUSE = Duration.ofSeconds(1);
 
-    private final PullerCore core;
-    private final SerialTask lane;
+    private final Puller puller;
+    private final SerialTask task;
     private final Set<FilePath> waiting = new LinkedHashSet<>();
     private boolean closed;
 
-    Removals(PullerCore core) {
-        this.core = core;
-        this.lane = new SerialTask(core, this::removeSome);
+    Removals(Puller puller) {
+        this.puller = puller;
+        this.task = new SerialTask(puller, this::removeSome);
     }
 
     /** Queues a path. Never blocks. */
     void add(FilePath path) {
-        boolean isForgotten;
+        boolean isFull;
         synchronized (this) {
             if (closed) {
                 return;
             }
-            isForgotten = waiting.size() >= MOST_WAITING && !waiting.contains(path);
-            if (!isForgotten) {
+            isFull = waiting.size() >= MOST_WAITING && !waiting.contains(path);
+            if (!isFull) {
                 waiting.add(path);
             }
         }
-        if (isForgotten) {
-            core.consequences().forgotten();
+        if (isFull) {
+            puller.scan.requestLater();
         } else {
-            lane.request();
+            task.request();
         }
     }
 
@@ -71,26 +71,25 @@ final class Removals {
             return;
         }
         try {
-            List<Removal> removals = core.files().remove(paths);
+            List<Removal> removals = puller.files.remove(paths);
             List<FilePath> postponed = new ArrayList<>();
             for (int i = 0; i < paths.size(); i++) {
                 PublishedFile file = removals.get(i).file();
                 if (file != null) {
                     LOG.debug("{} was removed", file);
-                    core.consequences().removed(file);
+                    puller.removed(file);
                 } else if (removals.get(i).isPostponed()) {
                     postponed.add(paths.get(i));
                 }
             }
             if (!postponed.isEmpty()) {
-                core.scheduler().schedule(UNSETTLED_PAUSE, () -> postponed.forEach(this::add));
+                puller.scheduler.schedule(UNSETTLED_PAUSE, () -> postponed.forEach(this::add));
             }
         } catch (StorageException e) {
-            core.counters().add(PullNumber.STORAGE_FAILURE);
-            core.log().failure(LOG, "cannot remove files; the next scan tries again", e);
-            core.consequences().forgotten();
+            puller.counters.storageFailure(LOG, "cannot remove files; the next scan tries again", e);
+            puller.scan.requestLater();
         }
-        lane.request();
+        task.request();
     }
 
     /** Drops all waiting paths. */

@@ -2,10 +2,10 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.InvalidFilePathException;
 import io.filereplication.StorageException;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
-import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -25,59 +25,49 @@ final class Scrub {
     /** After a restart, an interrupted scrub continues within this fraction of the interval: ten minutes for a week. */
     private static final int RESUMED_WITHIN = 1_000;
 
-    private static final Duration KEEP_EVERY = Duration.ofMinutes(1);
+    private static final Duration SAVE_EVERY = Duration.ofMinutes(1);
 
-    private final PullerCore core;
-    private final Removals removals;
-    private final SerialTask lane;
-    private Scheduler.@Nullable Cancellable timer;
-    private boolean closed;
+    private final Puller puller;
+    private final SerialTask task;
 
     // Used only by the serial task.
     private boolean planned;
     private boolean running;
     private long begunMillis;
     private @Nullable FilePath cursor;
-    private long keptNanos;
+    private long savedNanos;
 
-    Scrub(PullerCore core, Removals removals) {
-        this.core = core;
-        this.removals = removals;
-        this.lane = new SerialTask(core, this::step);
+    Scrub(Puller puller) {
+        this.puller = puller;
+        this.task = new SerialTask(puller, this::step);
     }
 
     void start() {
-        lane.request();
+        task.request();
     }
 
     /** Schedules the next scrub, or the rest of a scrub that a restart interrupted. */
     private void plan() {
         planned = true;
-        Duration interval = core.config().scrubInterval();
-        ScrubProgress last = ScrubProgress.parse(core.files().scrub());
+        Duration interval = puller.config.scrubInterval();
+        Progress last = Progress.parse(puller.files.scrub());
         if (last == null) {
             // This is stored as if a scrub had begun some time ago. Otherwise a process that never lives long enough
             // would never begin one.
-            Duration first = core.backoff().jittered(interval.dividedBy(FIRST_WITHIN));
-            begunMillis = core.wallClock().millis() - interval.minus(first).toMillis();
-            keep();
-            scheduleIn(first);
+            Duration first = puller.backoff.jittered(interval.dividedBy(FIRST_WITHIN));
+            begunMillis = puller.wallClock.millis() - interval.minus(first).toMillis();
+            save();
+            task.requestIn(first);
             return;
         }
         begunMillis = last.begunMillis();
         cursor = last.cursor();
         running = !last.finished();
-        Duration soonest = core.backoff().jittered(interval.dividedBy(RESUMED_WITHIN));
+        Duration soonest = puller.backoff.jittered(interval.dividedBy(RESUMED_WITHIN));
         // If the clock was set back, the next scrub must still begin within the interval.
-        Duration passed = Duration.ofMillis(Math.max(0, core.wallClock().millis() - begunMillis));
-        Duration left = core.backoff().jittered(interval).minus(passed);
-        scheduleIn(running || left.compareTo(soonest) < 0 ? soonest : left);
-    }
-
-    private synchronized void scheduleIn(Duration pause) {
-        if (!closed) {
-            timer = core.scheduler().schedule(pause, lane::request);
-        }
+        Duration passed = Duration.ofMillis(Math.max(0, puller.wallClock.millis() - begunMillis));
+        Duration left = puller.backoff.jittered(interval).minus(passed);
+        task.requestIn(running || left.compareTo(soonest) < 0 ? soonest : left);
     }
 
     private void step() throws InterruptedException {
@@ -88,70 +78,65 @@ final class Scrub {
                 plan();
             }
         } catch (RuntimeException e) {
-            core.log().error(LOG, "a scrub failed unexpectedly; it will continue later", e);
-            scheduleIn(core.backoff().jittered(core.config().scrubInterval().dividedBy(RESUMED_WITHIN)));
+            puller.log.error(LOG, "a scrub failed unexpectedly; it will continue later", e);
+            task.requestIn(puller.backoff.jittered(puller.config.scrubInterval().dividedBy(RESUMED_WITHIN)));
         }
     }
 
     private void scrubOne() throws InterruptedException {
         if (!running) {
             running = true;
-            begunMillis = core.wallClock().millis();
+            begunMillis = puller.wallClock.millis();
             cursor = null;
-            keep();
+            save();
         }
-        List<PublishedFile> page = core.files().page(cursor, 1);
+        List<PublishedFile> page = puller.files.page(cursor, 1);
         if (page.isEmpty()) {
             running = false;
-            keep();
-            scheduleIn(core.backoff().jittered(core.config().scrubInterval()));
+            save();
+            task.requestIn(puller.backoff.jittered(puller.config.scrubInterval()));
             return;
         }
         PublishedFile file = page.get(0);
         FilePath path = file.path();
-        FileEntry entry = core.manifest().get(path);
+        FileEntry entry = puller.manifest.get(path);
         if (entry != null && entry.hasContentOf(file.entry())) {
             try {
                 scrub(entry);
             } catch (StorageException e) {
-                core.counters().add(PullNumber.STORAGE_FAILURE);
-                core.log().failure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
+                puller.counters.storageFailure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
             }
         }
         cursor = path;
-        if (core.scheduler().nanoTime() - keptNanos >= KEEP_EVERY.toNanos()) {
-            keep();
+        if (puller.scheduler.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
+            save();
         }
-        lane.request();
+        task.request();
     }
 
     /** Stores the progress. Files that were scrubbed after the last call are scrubbed again after a restart. */
-    private void keep() {
-        keptNanos = core.scheduler().nanoTime();
+    private void save() {
+        savedNanos = puller.scheduler.nanoTime();
         try {
-            core.files().keepScrub(new ScrubProgress(begunMillis, !running, cursor).text());
+            puller.files.keepScrub(new Progress(begunMillis, !running, cursor).text());
         } catch (StorageException e) {
-            core.counters().add(PullNumber.STORAGE_FAILURE);
-            core.log().failure(LOG, "cannot save the progress of the scrub", e);
+            puller.counters.storageFailure(LOG, "cannot save the progress of the scrub", e);
         }
     }
 
     private void scrub(FileEntry entry) throws StorageException, InterruptedException {
         if (!isWhole(entry)) {
-            boolean wanted = core.wants(entry);
-            core.log()
-                    .failure(
-                            LOG,
-                            "{} was changed, damaged or deleted on this disk: {}",
-                            entry.version(),
-                            wanted
-                                    ? "this node fetches it again"
-                                    : "this node's filter excludes the file, so it is removed");
-            core.files().doubt(entry.path(), entry.sha256());
+            boolean wanted = puller.wants(entry);
+            puller.log.failure(
+                    LOG,
+                    "{} was changed, damaged or deleted on this disk: {}",
+                    entry.version(),
+                    wanted ? "this node fetches it again" : "this node's filter excludes the file, so it is removed");
+            puller.files.doubt(entry.path(), entry.sha256());
             if (!wanted) {
-                removals.add(entry.path());
+                puller.removals.add(entry.path());
             } else {
-                core.queue().fetchAgain(entry);
+                puller.queue.fetchAgain(entry);
             }
         }
     }
@@ -159,21 +144,59 @@ final class Scrub {
     /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */
     private boolean isWhole(FileEntry entry) throws StorageException, InterruptedException {
         try {
-            return core.files().verify(entry, core.config().scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
+            return puller.files.verify(entry, puller.config.scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
         } catch (StorageException e) {
             if (Thread.currentThread().isInterrupted()) {
                 throw e;
             }
-            core.counters().add(PullNumber.STORAGE_FAILURE);
-            core.log().failure(LOG, "cannot read {}", entry.version(), e);
+            puller.counters.storageFailure(LOG, "cannot read {}", entry.version(), e);
             return false;
         }
     }
 
-    synchronized void close() {
-        closed = true;
-        if (timer != null) {
-            timer.cancel();
+    void close() {
+        task.close();
+    }
+
+    /**
+     * The progress of the last scrub. The text form has one of three formats. The number is the start time in milliseconds since the epoch.
+     *
+     * <pre>
+     *   1700000000000 begun
+     *   1700000000000 after some/path
+     *   1700000000000 finished
+     * </pre>
+     *
+     * @param cursor the last file that was scrubbed; null before the first file, and when the scrub is finished
+     */
+    record Progress(
+            long begunMillis, boolean finished, @Nullable FilePath cursor) {
+        private static final String FINISHED = "finished";
+        private static final String BEGUN = "begun";
+        private static final String AFTER = "after ";
+
+        String text() {
+            FilePath last = cursor;
+            return begunMillis + " " + (finished ? FINISHED : last == null ? BEGUN : AFTER + last.value());
+        }
+
+        /** Returns null if there is no text or this build does not understand it. Then the node behaves as if it had never been scrubbed. */
+        static @Nullable Progress parse(@Nullable String text) {
+            int space = text == null ? -1 : text.indexOf(' ');
+            if (text == null || space < 0) {
+                return null;
+            }
+            String rest = text.substring(space + 1);
+            try {
+                long begun = Long.parseLong(text.substring(0, space));
+                if (rest.startsWith(AFTER)) {
+                    return new Progress(begun, false, FilePath.of(rest.substring(AFTER.length())));
+                }
+                boolean known = rest.equals(FINISHED) || rest.equals(BEGUN);
+                return known ? new Progress(begun, rest.equals(FINISHED), null) : null;
+            } catch (NumberFormatException | InvalidFilePathException e) {
+                return null;
+            }
         }
     }
 }

@@ -1,10 +1,12 @@
 package io.filereplication.pull;
 
 import io.filereplication.time.Scheduler;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A task that runs on a worker when requested, and never twice at once. Requests while it waits or runs are merged into one more run. So it
- * needs at most one worker and no queue. Fields of this type are often named <em>lane</em>. Thread-safe; a request never blocks.
+ * needs at most one worker and no queue. Thread-safe; a request never blocks.
  */
 final class SerialTask {
     private enum State {
@@ -15,13 +17,15 @@ final class SerialTask {
     }
 
     private final Scheduler scheduler;
-    private final ActiveThreads active;
+    private final ActiveThreads threads;
     private final ActiveThreads.Body body;
     private State state = State.IDLE;
+    private Scheduler.@Nullable Cancellable timer;
+    private boolean closed;
 
-    SerialTask(PullerCore core, ActiveThreads.Body body) {
-        this.scheduler = core.scheduler();
-        this.active = core.active();
+    SerialTask(Puller puller, ActiveThreads.Body body) {
+        this.scheduler = puller.scheduler;
+        this.threads = puller.threads;
         this.body = body;
     }
 
@@ -37,12 +41,37 @@ final class SerialTask {
         scheduler.executeSoon(this::run);
     }
 
+    /** Requests the task after {@code pause}. Does nothing while an earlier pause lasts. */
+    synchronized void requestIn(Duration pause) {
+        if (timer == null && !closed) {
+            timer = scheduler.schedule(pause, () -> {
+                synchronized (this) {
+                    timer = null;
+                }
+                request();
+            });
+        }
+    }
+
+    /** Returns true while a pause of {@link #requestIn} lasts. */
+    synchronized boolean isPausing() {
+        return timer != null;
+    }
+
+    /** Cancels the timer of {@link #requestIn}, and starts no other. */
+    synchronized void close() {
+        closed = true;
+        if (timer != null) {
+            timer.cancel();
+        }
+    }
+
     private void run() {
         synchronized (this) {
             state = State.RUNNING;
         }
         try {
-            active.run(body);
+            threads.run(body);
         } finally {
             boolean again;
             synchronized (this) {

@@ -2,14 +2,19 @@
  * The puller brings each registered file to this node's disk and publishes it. It retries until that succeeds.
  *
  * <p><b>Place in the flow:</b> the puller listens to the manifest, asks {@code fetch} for bytes and gives them to {@code store}.
- * {@link io.filereplication.pull.Puller} is the entry point. {@code PullQueue} holds all pulls. {@code PullWorker} makes the attempts:
- * {@code Staging} checks this node's disk, {@code Exchange} asks the peers, and {@code PublishLane} publishes. {@code CatchUpScan} compares
- * the manifest with the disk. {@code Removals}, {@code Verification} and {@code Scrub} work in the background. {@code Readiness} says
- * whether this node has caught up.
+ * {@link io.filereplication.pull.Puller} is the entry point and has all parts. A file goes one way, as a {@code Pull}:
+ *
+ * <pre>
+ *   Puller.enqueue -> PullQueue -> PullWorker -> PublishQueue
+ *                     waits        fetches       publishes
+ * </pre>
+ *
+ * <p>{@code Changes} says which files appear together. {@code CatchUpScan} compares the manifest with the disk. {@code Removals} and
+ * {@code Scrub} work in the background. {@code Readiness} says whether this node has caught up. {@code EarlyFetch} makes this node a holder.
  *
  * <p><b>Threads:</b> the apply thread, the timer and callbacks only change memory and request work. All I/O runs in tasks of the
- * {@link io.filereplication.time.Scheduler}. Lock order: queue, readiness, scan, scheduler. No lock is held across I/O or a callback of the
- * application.
+ * {@link io.filereplication.time.Scheduler}. Only {@code PullQueue} calls other parts under its lock. No lock is held across I/O or a
+ * callback of the application.
  *
  * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan finds again all that was dropped from memory. The
  * manifest is checked again before each publication and each removal.

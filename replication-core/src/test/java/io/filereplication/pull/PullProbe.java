@@ -2,7 +2,6 @@ package io.filereplication.pull;
 
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
-import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.EnumSet;
@@ -11,16 +10,17 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the states of a puller's pulls. The simulation reports which faults occurred in which state. */
 public final class PullProbe {
-    /** Copies of the constants of {@link PullState}. {@link #of} needs equal names. */
+    /** The constants of {@link Pull.State}, and two rare cases of them that faults must meet, too. */
     public enum State {
         QUEUED,
-        CHECKING,
-        FETCHING,
-        PUBLISHING,
-        KEPT,
+        /** Queued to have the file at its path hashed. */
         UNVERIFIED,
         VERIFYING,
-        WAITING,
+        FETCHING,
+        PUBLISHING,
+        AWAITS_CHANGE,
+        AWAITS_RETRY,
+        /** Awaits a retry after all normal attempts. */
         FAILED,
         ENDED
     }
@@ -31,13 +31,7 @@ public final class PullProbe {
     private final PullQueue queue;
 
     public PullProbe(Puller puller) {
-        try {
-            Field core = Puller.class.getDeclaredField("core");
-            core.setAccessible(true);
-            queue = ((PullerCore) core.get(puller)).queue();
-        } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException("The puller has been changed; so must this probe be", e);
-        }
+        queue = puller.queue;
     }
 
     /** Returns the states of the pulls of {@code paths}. */
@@ -45,7 +39,7 @@ public final class PullProbe {
         Set<State> states = EnumSet.noneOf(State.class);
         for (Pull pull : queue.all()) {
             if (paths.contains(pull.path())) {
-                states.add(of(pull.state()));
+                states.add(of(pull));
             }
         }
         return states;
@@ -54,7 +48,7 @@ public final class PullProbe {
     /** Returns the states of all pulls. */
     public Set<State> states() {
         Set<State> states = EnumSet.noneOf(State.class);
-        queue.all().forEach(pull -> states.add(of(pull.state())));
+        queue.all().forEach(pull -> states.add(of(pull)));
         return states;
     }
 
@@ -70,22 +64,25 @@ public final class PullProbe {
     public @Nullable FileVersion neglected(boolean small) {
         Pull oldest = null;
         for (Pull pull : queue.all()) {
-            boolean isKind = PullQueue.isSmall(pull.entry()) == small;
+            boolean isKind = PullQueue.isSmall(pull.entry) == small;
             if (isKind && isBeingPulled(pull.state())) {
                 return null;
             }
-            if (isKind && pull.state() == PullState.QUEUED && (oldest == null || pull.turn < oldest.turn)) {
+            if (isKind && of(pull) == State.QUEUED && (oldest == null || pull.turn < oldest.turn)) {
                 oldest = pull;
             }
         }
-        return oldest == null || queue.isHeld() ? null : oldest.entry().version();
+        return oldest == null || queue.isStopped() ? null : oldest.entry.version();
     }
 
-    private static boolean isBeingPulled(PullState state) {
-        return state.isWorkedOn() && state != PullState.VERIFYING;
+    private static boolean isBeingPulled(Pull.State state) {
+        return state.isInFlight() && state != Pull.State.VERIFYING;
     }
 
-    private static State of(PullState state) {
-        return State.valueOf(state.name());
+    private State of(Pull pull) {
+        if (queue.isToVerify(pull)) {
+            return State.UNVERIFIED;
+        }
+        return queue.hasFailed(pull) ? State.FAILED : State.valueOf(pull.state().name());
     }
 }

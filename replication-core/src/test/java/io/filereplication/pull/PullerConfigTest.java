@@ -48,7 +48,7 @@ class PullerConfigTest {
     void settingsThatContradictEachOtherAreBothNamed() {
         refuses(
                 "initialBackoff PT1M is longer than maxBackoff PT30S",
-                settings -> settings.initialBackoff(Duration.ofMinutes(1)).build());
+                settings -> settings.initialBackoff(Duration.ofMinutes(1)));
     }
 
     @Test
@@ -70,8 +70,8 @@ class PullerConfigTest {
     }
 
     private static void refuses(String message, Consumer<PullerConfig.Builder> setting) {
-        assertThatIllegalArgumentException()
-                .isThrownBy(() -> setting.accept(builder()))
-                .withMessageContaining(message);
+        PullerConfig.Builder settings = builder();
+        setting.accept(settings);
+        assertThatIllegalArgumentException().isThrownBy(settings::build).withMessageContaining(message);
     }
 }

@@ -205,5 +205,6 @@ class PullerLanesTest {
         node.started();
         small.forEach(node::assertHere);
         assertThat(lookups.values()).hasSize(small.size()).allMatch(times -> times <= 2);
+        assertThat(node.fetcher.batchSizes).as("requests").hasSizeLessThanOrEqualTo(small.size() / 5);
     }
 }

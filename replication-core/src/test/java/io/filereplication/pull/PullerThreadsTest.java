@@ -5,9 +5,11 @@ import static io.filereplication.pull.OneNode.PATH;
 import static io.filereplication.pull.OneNode.SELF;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
+import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
@@ -15,6 +17,8 @@ import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.MemoryDisk;
+import io.filereplication.store.Store;
+import io.filereplication.store.StoreHost;
 import io.filereplication.testing.WatchedStore;
 import io.filereplication.time.ThreadScheduler;
 import java.time.Duration;
@@ -22,8 +26,10 @@ import java.time.InstantSource;
 import java.util.List;
 import java.util.Random;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -67,6 +73,23 @@ class PullerThreadsTest {
                     .<FetchOutcome>map(item ->
                             new FetchOutcome.Failed(new FetchException(FetchException.Kind.UNREACHABLE, "too slow"), 0))
                     .toList();
+        }
+
+        @Override
+        public void reportMismatch(NodeId peer, FileEntry entry) {}
+
+        @Override
+        public void close() {}
+    }
+
+    /** A peer that has every file of zeros. */
+    private static final class ZerosFetcher implements Fetcher {
+        @Override
+        public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
+            ScriptedFetcher ofThisThread = new ScriptedFetcher();
+            items.forEach(
+                    item -> ofThisThread.has(peer, new byte[(int) item.entry().sizeBytes()]));
+            return ofThisThread.fetch(peer, items);
         }
 
         @Override
@@ -161,6 +184,61 @@ class PullerThreadsTest {
             assertThat(other.drain(Duration.ofSeconds(50))).isTrue();
             assertThat(other.stats().get(PullNumber.IN_FLIGHT)).isZero();
             assertThat(other.stats().get(PullNumber.MISSING)).isEqualTo(1);
+        }
+    }
+
+    /** A worker passes a pull on without the lock of the queue, while the apply thread may end the pull or give it to a change. */
+    @Test
+    void noPullIsLeftBehindWhenFilesAreReplacedOnTheirWay() throws Exception {
+        FakeManifest news = new FakeManifest();
+        AtomicReference<Puller> made = new AtomicReference<>();
+        LocalFiles files = Store.open(
+                new MemoryDisk(),
+                new StoreHost(
+                        new GroupId(new UUID(1, 2)),
+                        SELF,
+                        news,
+                        StoreHost.Wanted.by(made::get),
+                        round -> new CompletableFuture<>(),
+                        scheduler,
+                        InstantSource.system()),
+                1);
+        try (files;
+                Puller busy = new Puller(
+                        PullerConfig.defaults()
+                                .selfNodeId(SELF)
+                                .initialBackoff(Duration.ofMillis(1))
+                                .build(),
+                        news,
+                        files,
+                        new PullerPeers(new ZerosFetcher(), (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
+                        new PullerHost(
+                                CompletableFuture.completedFuture(null),
+                                FileEvents.NONE,
+                                Runnable::run,
+                                scheduler,
+                                InstantSource.system(),
+                                new Random(3)))) {
+            made.set(busy);
+            news.listener(busy);
+            busy.start();
+            Random random = new Random(5);
+            for (int size = 1; size <= 2_000; size++) {
+                String path = "a" + random.nextInt(20);
+                List<String> paths = random.nextInt(4) == 0 ? List.of(path, "b" + random.nextInt(5)) : List.of(path);
+                FileEntry last =
+                        news.change(paths, new byte[size], A, List.of()).get(0);
+                if (size % 50 == 0) {
+                    busy.awaitLocal(last.path(), last.contentLsn()).get();
+                }
+            }
+            for (FileEntry entry : news.all()) {
+                busy.awaitLocal(entry.path(), entry.contentLsn()).get();
+            }
+            await().atMost(Duration.ofSeconds(30))
+                    .until(() -> busy.queue.all().isEmpty()
+                            && busy.queue.isAtRest()
+                            && busy.caughtUpIndex() == news.appliedIndex());
         }
     }
 }

@@ -135,14 +135,14 @@ class ScrubTest {
 
     @Test
     void whatIsKeptReadsBackAsItWas() {
-        List<ScrubProgress> all = List.of(
-                new ScrubProgress(17, true, null),
-                new ScrubProgress(17, false, null),
-                new ScrubProgress(17, false, FilePath.of("finished")),
-                new ScrubProgress(-1, false, FilePath.of("a path/with blanks")));
+        List<Scrub.Progress> all = List.of(
+                new Scrub.Progress(17, true, null),
+                new Scrub.Progress(17, false, null),
+                new Scrub.Progress(17, false, FilePath.of("finished")),
+                new Scrub.Progress(-1, false, FilePath.of("a path/with blanks")));
         assertThat(all)
-                .allSatisfy(one -> assertThat(ScrubProgress.parse(one.text())).isEqualTo(one));
+                .allSatisfy(one -> assertThat(Scrub.Progress.parse(one.text())).isEqualTo(one));
         assertThat(List.of("", "17", "x finished", "17 done", "17 after ../x"))
-                .allSatisfy(text -> assertThat(ScrubProgress.parse(text)).isNull());
+                .allSatisfy(text -> assertThat(Scrub.Progress.parse(text)).isNull());
     }
 }

@@ -63,12 +63,12 @@ final class FaultTable {
     public String toString() {
         StringBuilder text = new StringBuilder(String.format("%-24s%9s", "", "all"));
         for (PullProbe.State state : PullProbe.State.values()) {
-            text.append(String.format("%11s", state));
+            text.append(String.format("%14s", state));
         }
         for (FaultKind kind : FaultKind.values()) {
             text.append(String.format("%n%-24s%9d", kind, total(kind)));
             for (PullProbe.State state : PullProbe.State.values()) {
-                text.append(String.format("%11d", row(kind).getOrDefault(state, 0L)));
+                text.append(String.format("%14d", row(kind).getOrDefault(state, 0L)));
             }
         }
         return text.toString();

@@ -58,7 +58,7 @@ final class Life {
     static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000f11e");
 
     private static final Set<PullProbe.State> IN_FLIGHT =
-            EnumSet.of(PullProbe.State.CHECKING, PullProbe.State.FETCHING, PullProbe.State.PUBLISHING);
+            EnumSet.of(PullProbe.State.FETCHING, PullProbe.State.PUBLISHING);
     private static final int SERVING = 8;
     /** So many fetches for other members are seldom exceeded. */
     private static final int HOLDING = 3;
@@ -131,8 +131,7 @@ final class Life {
                 .maxFailedBackoff(Duration.ofSeconds(16))
                 .progressTimeout(Duration.ofSeconds(20))
                 .catchUpInterval(Duration.ofSeconds(60))
-                .scrubInterval(Duration.ofSeconds(90))
-                .closeTimeout(Duration.ofSeconds(30));
+                .scrubInterval(Duration.ofSeconds(90));
     }
 
     void begin() {
