@@ -10,7 +10,6 @@ import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
-import io.filereplication.wire.SessionRefusedException;
 import java.nio.ByteBuffer;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -31,7 +30,7 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
     /**
      * Opens a session with {@code peer} for the files of {@code group}.
      *
-     * @throws SessionRefusedException if the peer refuses the session
+     * @throws WireException if the peer refuses the session
      * @throws FetchException if the peer does not answer
      */
     public ClientSession sayTo(RaftPeer peer, RaftGroupId group) throws Exception {

@@ -11,7 +11,7 @@ import io.filereplication.pull.PullNumber;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ProofFailure;
-import io.filereplication.wire.SessionRefusedException;
+import io.filereplication.wire.WireException;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.SocketTimeoutException;
@@ -140,9 +140,13 @@ class SecurityIT {
         ClusterSecrets right = TestCluster.secrets();
 
         Parameters encrypted = certificates.streamClientWithoutCertificate(true);
-        assertThatThrownBy(() -> sayHello(encrypted, wrong)).isInstanceOf(SessionRefusedException.class);
+        assertThatThrownBy(() -> sayHello(encrypted, wrong))
+                .isInstanceOfSatisfying(
+                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REFUSED));
         assertThat(sayHello(encrypted, right)).isNotNull();
-        assertThatThrownBy(() -> sayHello(encrypted, wrong)).isInstanceOf(SessionRefusedException.class);
+        assertThatThrownBy(() -> sayHello(encrypted, wrong))
+                .isInstanceOfSatisfying(
+                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REFUSED));
         assertThatThrownBy(() -> sayHello(certificates.streamClientWithoutCertificate(false), right))
                 .as("a client that does not trust the server's authority")
                 .isInstanceOfSatisfying(

@@ -30,7 +30,6 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.FileServer;
-import io.filereplication.serve.Holdings;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.Members;
 import io.filereplication.status.RaftHealth;
@@ -226,7 +225,11 @@ final class GroupReplication implements AutoCloseable {
 
         fileServer = parts.add(new FileServer(
                 credentials,
-                new Holdings(manifest, local, members, puller::verifySoon, puller::hold),
+                manifest,
+                local,
+                members,
+                puller::verifySoon,
+                puller::hold,
                 node.limits().capacity(),
                 random));
 

@@ -3,23 +3,31 @@ package io.filereplication.stream;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
+import io.filereplication.fetch.SilentPeerException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.apache.ratis.client.DataStreamClient;
 import org.apache.ratis.client.api.DataStreamInput;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.DataStreamPacketHeaderProto;
+import org.apache.ratis.protocol.DataStreamReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
+import org.apache.ratis.util.ReferenceCountedObject;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -78,7 +86,7 @@ final class DataStreamConnection {
     }
 
     /** Returns true if no more data will come on this connection. */
-    boolean isClosed() {
+    private boolean isClosed() {
         synchronized (lock) {
             return closed;
         }
@@ -101,7 +109,7 @@ final class DataStreamConnection {
                     MAX_WAITING + " requests already wait for the connection " + name,
                     e);
         }
-        return new DataStreamAnswer(this, sent, connectTimeout);
+        return new StreamAnswer(sent, connectTimeout);
     }
 
     /** Runs on the connector thread, where Ratis may block for any time. */
@@ -133,23 +141,23 @@ final class DataStreamConnection {
             }
         }
         // Without the lock, because this resolves the peer's name and reads TLS files.
-        keepLiteral(address());
+        avoidReverseLookup(address());
         DataStreamClient built = DataStreamClient.newBuilder()
                 .setDataStreamServer(peer)
                 .setGroupId(group)
                 .setProperties(properties)
                 .setParameters(parameters)
                 .build();
-        boolean kept = false;
+        boolean isInUse = false;
         try {
             synchronized (lock) {
                 refuseIfRetired();
                 client = built;
-                kept = true;
+                isInUse = true;
                 return built;
             }
         } finally {
-            if (!kept) {
+            if (!isInUse) {
                 close(built);
             }
         }
@@ -159,7 +167,7 @@ final class DataStreamConnection {
      * Makes an IP address its own name. With TLS, Ratis asks for the peer's name on an event loop that all connections share, and
      * Java would ask the name service for the name of an IP address.
      */
-    private static void keepLiteral(String address) {
+    private static void avoidReverseLookup(String address) {
         String host = address.substring(0, Math.max(0, address.lastIndexOf(':')));
         if (host.startsWith("[") || NetUtil.isValidIpV4Address(host)) {
             NetUtils.StaticResolution.put(host, host);
@@ -174,7 +182,7 @@ final class DataStreamConnection {
     }
 
     /** Releases the connection after an answer has ended. */
-    void letGo() {
+    private void letGo() {
         DataStreamClient unused;
         synchronized (lock) {
             answers--;
@@ -230,5 +238,157 @@ final class DataStreamConnection {
     @Override
     public String toString() {
         return name;
+    }
+
+    /**
+     * The messages of one read-only stream. Each reply of Ratis has Netty memory that must be released. The reader of a packet
+     * releases it. This class releases the replies that arrive after {@link #close()}.
+     */
+    private final class StreamAnswer implements PeerTransport.Answer {
+
+        /** Completes with the stream when the connection is open and the request was sent. */
+        private final CompletableFuture<DataStreamInput> opening;
+
+        private final Duration connectTimeout;
+        private final long begunNanos;
+        private @Nullable DataStreamInput opened;
+        /** A read without a reply yet. It is never cancelled, because its reply would then never be released. */
+        private @Nullable CompletableFuture<ReferenceCountedObject<DataStreamReply>> pending;
+
+        private boolean closed;
+
+        /** Creates the answer to a request. The request is sent when {@code opening} completes. Closing the answer before that cancels {@code opening}. */
+        StreamAnswer(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
+            this.opening = opening;
+            this.connectTimeout = connectTimeout;
+            this.begunNanos = System.nanoTime();
+        }
+
+        @Override
+        public PeerTransport.@Nullable Packet next(Duration timeout) throws FetchException, InterruptedException {
+            if (closed) {
+                throw new FetchException(FetchException.Kind.UNREACHABLE, "The answer on " + name + " is closed");
+            }
+            DataStreamInput input = opened == null ? awaitOpening(timeout) : opened;
+            if (input == null) {
+                return null;
+            }
+            CompletableFuture<ReferenceCountedObject<DataStreamReply>> read =
+                    pending == null ? input.readAsync() : pending;
+            pending = read;
+            try {
+                ReferenceCountedObject<DataStreamReply> reply = read.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
+                pending = null;
+                return packet(reply);
+            } catch (TimeoutException e) {
+                if (isClosed()) {
+                    // When a connection ends, Ratis does not notify its other answers.
+                    throw new FetchException(
+                            FetchException.Kind.UNREACHABLE, "The connection " + name + " was closed", e);
+                }
+                return null;
+            } catch (ExecutionException e) {
+                pending = null;
+                boolean silent = e.getCause() instanceof TimeoutIOException && !isClosed();
+                retire();
+                if (silent) {
+                    // Ratis's idle timeout. If the connection was reset meanwhile, Ratis reports the same timeout.
+                    throw new SilentPeerException("No data arrived on " + name + ": " + e.getCause(), e);
+                }
+                throw new FetchException(
+                        FetchException.Kind.UNREACHABLE, "The answer on " + name + " broke off: " + e.getCause(), e);
+            }
+        }
+
+        private @Nullable DataStreamInput awaitOpening(Duration timeout) throws FetchException, InterruptedException {
+            long left = connectTimeout.toNanos() - (System.nanoTime() - begunNanos);
+            try {
+                opened = opening.get(Math.max(0, Math.min(left, timeout.toNanos())), TimeUnit.NANOSECONDS);
+                return opened;
+            } catch (TimeoutException e) {
+                if (System.nanoTime() - begunNanos < connectTimeout.toNanos()) {
+                    return null;
+                }
+                retire();
+                throw new FetchException(
+                        FetchException.Kind.UNREACHABLE,
+                        "No connection " + name + " at " + address() + " within " + connectTimeout.toMillis() + " ms",
+                        e);
+            } catch (ExecutionException e) {
+                throw new FetchException(
+                        FetchException.Kind.UNREACHABLE,
+                        "No connection " + name + " at " + address() + ": " + e.getCause(),
+                        e);
+            }
+        }
+
+        private PeerTransport.Packet packet(ReferenceCountedObject<DataStreamReply> reply) throws FetchException {
+            if (reply.get().getType() != DataStreamPacketHeaderProto.Type.STREAM_DATA
+                    || !reply.get().isSuccess()) {
+                // Ratis's terminal reply. Its content is not authenticated and must not be parsed: it may contain a
+                // serialized exception of the peer's choice.
+                reply.release();
+                throw new FetchException(FetchException.Kind.UNREACHABLE, "The answer on " + name + " ended");
+            }
+            return new ReplyPacket(reply);
+        }
+
+        @Override
+        public void close() {
+            if (closed) {
+                return;
+            }
+            closed = true;
+            // If the stream is opened later, the connector thread closes it and releases the connection.
+            boolean isOpen = !opening.cancel(false) && !opening.isCompletedExceptionally();
+            if (isOpen) {
+                close(opening.join());
+            }
+        }
+
+        @Override
+        public void reject() {
+            close();
+            DataStreamConnection.this.close();
+        }
+
+        private void close(DataStreamInput input) {
+            try {
+                input.close();
+            } catch (IOException e) {
+                LOG.debug("{}: the answer did not close cleanly", name, e);
+            }
+            if (pending != null) {
+                var unused = pending.whenComplete((reply, failure) -> {
+                    if (reply != null) {
+                        reply.release();
+                    }
+                });
+            }
+            letGo();
+        }
+
+        /** A reply. Closing it releases its memory. */
+        private static final class ReplyPacket implements PeerTransport.Packet {
+            private final ReferenceCountedObject<DataStreamReply> reply;
+            private boolean released;
+
+            ReplyPacket(ReferenceCountedObject<DataStreamReply> reply) {
+                this.reply = reply;
+            }
+
+            @Override
+            public List<ByteBuffer> buffers() {
+                return List.of(reply.get().nioBuffers());
+            }
+
+            @Override
+            public void close() {
+                if (!released) {
+                    released = true;
+                    reply.release();
+                }
+            }
+        }
     }
 }

@@ -16,7 +16,6 @@ import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServedFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.FileServer;
-import io.filereplication.serve.Holdings;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
@@ -170,13 +169,15 @@ class ServingThreadsTest {
     }
 
     private FileServer fileServer(NodeLimits limits) {
-        Holdings holdings = new Holdings(
+        return new FileServer(
+                ServingNode.credentials(SERVER),
                 seen(ManifestView.class, manifest),
                 seen(LocalFiles.class, files.files()),
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
-                (asker, toHold) -> List.of());
-        return new FileServer(ServingNode.credentials(SERVER), holdings, limits.capacity(), new Random(1));
+                (asker, toHold) -> List.of(),
+                limits.capacity(),
+                new Random(1));
     }
 
     private static void see(Set<String> threads) {

@@ -14,7 +14,6 @@ import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
-import io.filereplication.wire.SessionRefusedException;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.util.List;
@@ -36,7 +35,6 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
     private static final Logger LOG = LoggerFactory.getLogger(AuthenticatedFetcher.class);
 
     private final PeerTransport transport;
-    private final Rejections rejections = new Rejections();
     private final PeerSessions sessions;
     private final FetchConfig config;
     private final BandwidthLimits<NodeId> incoming;
@@ -68,7 +66,7 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
         this.health = health;
         this.scheduler = scheduler;
         this.log = NodeLog.of(credentials.self(), credentials.group(), scheduler);
-        this.sessions = new PeerSessions(credentials, transport, config, random, rejections, log);
+        this.sessions = new PeerSessions(credentials, transport, config, random, log);
         this.name = log + ": fetcher";
         this.news = new PeerNews(log, scheduler);
     }
@@ -83,7 +81,7 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
         Waiting waiting = new Waiting(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
-        try (FetchRun run = new FetchRun(peer, transport, sessions, rejections, config, incoming, waiting, files)) {
+        try (FetchRun run = new FetchRun(peer, transport, sessions, config, incoming, waiting, files)) {
             FetchException end = end(peer, run);
             List<FetchOutcome> outcomes =
                     files.stream().map(file -> file.outcomeOr(end)).toList();
@@ -195,7 +193,10 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
         try {
             try {
                 return ask(peer, made, waiting);
-            } catch (SessionRefusedException e) {
+            } catch (WireException e) {
+                if (e.kind() != WireException.Kind.SESSION_REFUSED) {
+                    throw e;
+                }
                 // The peer may have restarted, for example. The second try opens a new session.
                 return ask(peer, made, waiting);
             }
@@ -216,11 +217,8 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
                     throw new SilentPeerException(peer + " was silent for " + config.acknowledgementTimeout());
                 }
                 return request.answer().next(new PacketReader(packet.buffers()));
-            } catch (SessionRefusedException e) {
-                sessions.forget(peer, session);
-                throw e;
             } catch (WireException e) {
-                rejections.reject(answer, e);
+                sessions.failed(peer, session, answer, e);
                 throw e;
             } catch (SilentPeerException e) {
                 sessions.doubt(peer, session);
@@ -231,7 +229,7 @@ public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, Snaps
 
     /** The number of forged, misplaced or malformed messages, by kind. Contains every kind that can occur. */
     public Map<ProofFailure, Long> rejections() {
-        return rejections.counts();
+        return sessions.rejections();
     }
 
     @Override

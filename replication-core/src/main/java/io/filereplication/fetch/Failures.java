@@ -1,12 +1,7 @@
 package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
-import io.filereplication.wire.ForgedMessageException;
-import io.filereplication.wire.MalformedMessageException;
-import io.filereplication.wire.NoCommonVersionException;
-import io.filereplication.wire.NoRoomException;
 import io.filereplication.wire.RefusalCode;
-import io.filereplication.wire.SessionRefusedException;
 import io.filereplication.wire.WireException;
 import org.jspecify.annotations.Nullable;
 
@@ -35,17 +30,12 @@ final class Failures {
 
     /** The failure of an exchange that ended with {@code e}. */
     static FetchException broken(NodeId peer, WireException e) {
-        String message = peer + ": " + e.getMessage();
-        if (e instanceof MalformedMessageException) {
-            return new FetchException(FetchException.Kind.UNREACHABLE, message, e);
-        }
-        if (e instanceof NoCommonVersionException) {
-            return new FetchException(FetchException.Kind.UNSUPPORTED_VERSION, message, e);
-        }
-        if (e instanceof NoRoomException) {
-            return new FetchException(FetchException.Kind.BUSY, message, e);
-        }
-        assert e instanceof ForgedMessageException || e instanceof SessionRefusedException;
-        return new FetchException(FetchException.Kind.AUTHENTICATION, message, e);
+        FetchException.Kind kind = switch (e.kind()) {
+            case MALFORMED -> FetchException.Kind.UNREACHABLE;
+            case FORGED, SESSION_REFUSED -> FetchException.Kind.AUTHENTICATION;
+            case NO_COMMON_VERSION -> FetchException.Kind.UNSUPPORTED_VERSION;
+            case NO_ROOM -> FetchException.Kind.BUSY;
+        };
+        return new FetchException(kind, peer + ": " + e.getMessage(), e);
     }
 }

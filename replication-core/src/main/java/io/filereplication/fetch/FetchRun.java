@@ -7,7 +7,6 @@ import io.filereplication.wire.AnswerReader;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.RefusalCode;
-import io.filereplication.wire.SessionRefusedException;
 import io.filereplication.wire.WireException;
 import java.time.Duration;
 import java.util.List;
@@ -29,7 +28,6 @@ final class FetchRun implements AutoCloseable {
     private final NodeId peer;
     private final PeerTransport transport;
     private final PeerSessions sessions;
-    private final Rejections rejections;
     private final FetchConfig config;
     private final BandwidthLimits<NodeId> incoming;
     private final Waiting waiting;
@@ -58,7 +56,6 @@ final class FetchRun implements AutoCloseable {
             NodeId peer,
             PeerTransport transport,
             PeerSessions sessions,
-            Rejections rejections,
             FetchConfig config,
             BandwidthLimits<NodeId> incoming,
             Waiting waiting,
@@ -66,7 +63,6 @@ final class FetchRun implements AutoCloseable {
         this.peer = peer;
         this.transport = transport;
         this.sessions = sessions;
-        this.rejections = rejections;
         this.config = config;
         this.incoming = incoming;
         this.waiting = waiting;
@@ -133,15 +129,12 @@ final class FetchRun implements AutoCloseable {
                 }
             }
             return true;
-        } catch (SessionRefusedException e) {
-            sessions.forget(peer, head.session());
-            if (++refusedSessions > MAX_REFUSED_SESSIONS) {
+        } catch (WireException e) {
+            sessions.failed(peer, head.session(), head.answer(), e);
+            if (e.kind() != WireException.Kind.SESSION_REFUSED || ++refusedSessions > MAX_REFUSED_SESSIONS) {
                 throw Failures.broken(peer, e);
             }
             return false;
-        } catch (WireException e) {
-            rejections.reject(head.answer(), e);
-            throw Failures.broken(peer, e);
         } catch (SilentPeerException e) {
             if (!heard) {
                 sessions.doubt(peer, head.session());

@@ -5,11 +5,15 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
+import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.WireException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.EnumMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -44,23 +48,22 @@ final class PeerSessions {
     private final PeerTransport transport;
     private final FetchConfig config;
     private final RandomGenerator random;
-    private final Rejections rejections;
+    private final Map<ProofFailure, LongAdder> rejections = new EnumMap<>(ProofFailure.class);
     private final NodeLog log;
     private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
 
     PeerSessions(
-            Credentials credentials,
-            PeerTransport transport,
-            FetchConfig config,
-            RandomGenerator random,
-            Rejections rejections,
-            NodeLog log) {
+            Credentials credentials, PeerTransport transport, FetchConfig config, RandomGenerator random, NodeLog log) {
         this.credentials = credentials;
         this.transport = transport;
         this.config = config;
         this.random = random;
-        this.rejections = rejections;
         this.log = log;
+        for (ProofFailure kind : ProofFailure.values()) {
+            if (kind == ProofFailure.MALFORMED || !ProofFailure.ofServers().contains(kind)) {
+                rejections.put(kind, new LongAdder());
+            }
+        }
     }
 
     /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
@@ -103,8 +106,35 @@ final class PeerSessions {
                 || session.requests() >= RENEWAL_REQUESTS;
     }
 
+    /** An answer in this session ended with {@code e}. */
+    void failed(NodeId server, ClientSession session, PeerTransport.Answer answer, WireException e) {
+        if (e.kind() == WireException.Kind.SESSION_REFUSED) {
+            forget(server, session);
+        } else {
+            reject(answer, e);
+        }
+    }
+
+    /** Counts the message that caused {@code e} and closes the connection of {@code answer}. Does nothing for errors that an honest peer can cause. */
+    private void reject(PeerTransport.Answer answer, WireException e) {
+        if (e.kind() == WireException.Kind.FORGED || e.kind() == WireException.Kind.MALFORMED) {
+            LongAdder count = rejections.get(e.proofFailure());
+            if (count != null) {
+                count.increment();
+            }
+            answer.reject();
+        }
+    }
+
+    /** The number of rejected messages by kind. Contains every kind that can occur. */
+    Map<ProofFailure, Long> rejections() {
+        Map<ProofFailure, Long> sums = new EnumMap<>(ProofFailure.class);
+        rejections.forEach((kind, count) -> sums.put(kind, count.sum()));
+        return Collections.unmodifiableMap(sums);
+    }
+
     /** The peer refused this session. Drops it, unless a newer one has replaced it. */
-    void forget(NodeId server, ClientSession refused) {
+    private void forget(NodeId server, ClientSession refused) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         synchronized (peer) {
             if (peer.session == refused) {
@@ -175,7 +205,7 @@ final class PeerSessions {
                 }
                 return handshake.complete(joined(packet));
             } catch (WireException e) {
-                rejections.reject(answer, e);
+                reject(answer, e);
                 throw Failures.broken(server, e);
             }
         }

@@ -1,6 +1,9 @@
 package io.filereplication.serve;
 
+import io.filereplication.FileEntry;
+import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
+import io.filereplication.ManifestView;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotOffer;
@@ -8,9 +11,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.store.FileSource;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.time.Scheduler;
-import io.filereplication.wire.AnsweredHello;
 import io.filereplication.wire.Credentials;
-import io.filereplication.wire.MalformedMessageException;
 import io.filereplication.wire.MessageKind;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.Protocol;
@@ -18,6 +19,7 @@ import io.filereplication.wire.ProvenRequest;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.RequestedItem;
 import io.filereplication.wire.ServerSessions;
+import io.filereplication.wire.ServerSessions.AnsweredHello;
 import io.filereplication.wire.Unproven;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
@@ -53,11 +55,11 @@ public final class FileServer implements AutoCloseable {
     private final ServerSessions sessions;
     private final Membership members;
     /** Null if this server sends snapshots. */
-    private final Holdings.@Nullable Holder holder;
+    private final @Nullable Holder holder;
     /** Null if this server sends the files of a group. */
     private final @Nullable SnapshotSource snapshots;
 
-    private final Lookup lookup;
+    private final FileSender sender;
     private final ServeCapacity capacity;
     private final Scheduler scheduler;
     private final ServeCounters counters = new ServeCounters();
@@ -70,16 +72,32 @@ public final class FileServer implements AutoCloseable {
     /**
      * Creates a server for the files of a group, without sessions.
      *
+     * @param members the nodes that may ask for files
+     * @param verifySoon queues a registered file for hashing, because its copy is unverified or a peer got bad bytes from it. Returns false
+     *     if this node does not need the file. Must not block
      * @param capacity shared by the servers of all groups on this node
      * @param random cryptographically strong and thread-safe ({@link java.security.SecureRandom})
      */
-    public FileServer(Credentials credentials, Holdings holdings, ServeCapacity capacity, RandomGenerator random) {
+    public FileServer(
+            Credentials credentials,
+            ManifestView manifest,
+            FileSource files,
+            Membership members,
+            Predicate<FileEntry> verifySoon,
+            Holder holder,
+            ServeCapacity capacity,
+            RandomGenerator random) {
         this(
                 credentials,
-                holdings.members(),
-                holdings.files(),
-                holdings::isHashedSoon,
-                holdings.holder(),
+                members,
+                files,
+                wanted -> {
+                    FileEntry entry = manifest.get(wanted.path());
+                    return entry != null
+                            && entry.hasContent(wanted.sha256(), wanted.sizeBytes())
+                            && verifySoon.test(entry);
+                },
+                holder,
                 null,
                 capacity,
                 random);
@@ -90,7 +108,7 @@ public final class FileServer implements AutoCloseable {
             Membership members,
             FileSource files,
             Predicate<WantedRange> isHashedSoon,
-            Holdings.@Nullable Holder holder,
+            @Nullable Holder holder,
             @Nullable SnapshotSource snapshots,
             ServeCapacity capacity,
             RandomGenerator random) {
@@ -101,7 +119,7 @@ public final class FileServer implements AutoCloseable {
         this.holder = holder;
         this.snapshots = snapshots;
         this.log = NodeLog.of(credentials.self(), credentials.group(), scheduler);
-        this.lookup = new Lookup(files, isHashedSoon, scheduler, log);
+        this.sender = new FileSender(files, isHashedSoon, capacity, counters, log);
         this.name = log + (snapshots == null ? ": file server" : ": snapshot server");
     }
 
@@ -218,15 +236,15 @@ public final class FileServer implements AutoCloseable {
                 return offer(request, snapshots.offered(peer, request.neededSnapshot()), out);
             }
             log.failure(LOG, "a request of {} was refused: this server does not answer the kind {}", peer, kind);
-        } catch (MalformedMessageException e) {
+        } catch (WireException e) {
             log.failure(LOG, "a request of {} was refused: {}", peer, e.getMessage());
         }
         return refuseAll(request, RefusalCode.MALFORMED, out);
     }
 
     private boolean send(ProvenRequest request, List<RequestedItem> items, WatchedChannel out) throws IOException {
-        try (Places.Place place = capacity.enterTransfer(request.client(), isSmall(items))) {
-            if (place != null) {
+        try (Permits.Permit permit = capacity.enterTransfer(request.client(), isSmall(items))) {
+            if (permit != null) {
                 transfer(request, items, out);
                 return true;
             }
@@ -234,11 +252,10 @@ public final class FileServer implements AutoCloseable {
         return refuseAll(request, RefusalCode.BUSY, out);
     }
 
-    private boolean hold(ProvenRequest request, Holdings.Holder holds, WatchedChannel out)
-            throws IOException, MalformedMessageException {
+    private boolean hold(ProvenRequest request, Holder holds, WatchedChannel out) throws IOException, WireException {
         NodeId peer = request.client();
-        try (Places.Place place = capacity.holds.enter(peer)) {
-            if (place != null) {
+        try (Permits.Permit permit = capacity.holds.enter(peer)) {
+            if (permit != null) {
                 List<HoldAnswer> answers = holds.hold(peer, request.filesToHold());
                 sendWatched(request.answer().held(answers), ServeConfig.STALL_LIMIT, out);
                 return true;
@@ -269,7 +286,7 @@ public final class FileServer implements AutoCloseable {
         counters.began(peer);
         boolean sent = false;
         try (AnswerWriter writer = new AnswerWriter(out, request.answer(), buffer, scheduler, counters)) {
-            new Transfer(peer, lookup, writer, capacity.outgoing, scheduler, counters).run(items);
+            sender.send(peer, items, writer);
             sent = true;
         } finally {
             if (sent) {
@@ -287,18 +304,18 @@ public final class FileServer implements AutoCloseable {
         return sendRefusal(request, code, capacity.refusals, out);
     }
 
-    private boolean sendRefusal(ProvenRequest request, RefusalCode code, Places places, WatchedChannel out)
+    private boolean sendRefusal(ProvenRequest request, RefusalCode code, Permits permits, WatchedChannel out)
             throws IOException {
         ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_ANSWER_MESSAGE_BYTES);
         request.answer().refuseAll(message, code);
-        return sendShort(request, message.flip(), places, out);
+        return sendShort(request, message.flip(), permits, out);
     }
 
     /** Sends a short answer if a permit is free. Without this limit, one peer that reads no answers could block every thread. */
-    private boolean sendShort(ProvenRequest request, ByteBuffer message, Places places, WatchedChannel out)
+    private boolean sendShort(ProvenRequest request, ByteBuffer message, Permits permits, WatchedChannel out)
             throws IOException {
-        try (Places.Place place = places.enter(request.client())) {
-            if (place == null) {
+        try (Permits.Permit permit = permits.enter(request.client())) {
+            if (permit == null) {
                 counters.unanswered.increment();
                 return false;
             }
@@ -343,5 +360,17 @@ public final class FileServer implements AutoCloseable {
     @Override
     public String toString() {
         return name;
+    }
+
+    /** Holds files that a member is about to register. */
+    @FunctionalInterface
+    public interface Holder {
+        /**
+         * Promises to keep these files. Fetches missing small files from {@code asker} first, and larger ones in the
+         * background. Blocks on the network and the disk.
+         *
+         * @return an answer for each file, in order
+         */
+        List<HoldAnswer> hold(NodeId asker, List<FileToHold> files) throws InterruptedException;
     }
 }

@@ -45,11 +45,11 @@ public final class ServeCapacity {
     final Scheduler scheduler;
     final TransferBuffers buffers = new TransferBuffers();
     /** Permits for refusals to members, and for offers of snapshots, which are as short. */
-    final Places refusals;
+    final Permits refusals;
     /** Permits for refusals to senders that are not known members. They are separate, so that strangers cannot use up the refusals for members. */
-    final Places strangersRefusals = new Places(MAX_STRANGERS_REFUSALS, MAX_STRANGERS_REFUSALS_PER_NAME);
+    final Permits strangersRefusals = new Permits(MAX_STRANGERS_REFUSALS, MAX_STRANGERS_REFUSALS_PER_NAME);
     /** Permits for requests to hold files. They are separate from transfers, because two nodes may fetch from each other to hold files. */
-    final Places holds = new Places(MAX_HOLDS, MAX_HOLDS_PER_PEER);
+    final Permits holds = new Permits(MAX_HOLDS, MAX_HOLDS_PER_PEER);
     /** Permits for answers to hellos that opened a session. */
     final Semaphore helloAnswers = new Semaphore(MAX_UNPROVEN_ANSWERS);
     /** Permits for answers to hellos that opened no session: repeated hellos, no room, or no common version. */
@@ -57,9 +57,9 @@ public final class ServeCapacity {
     /** Permits for uniform refusals, and for ends of answers for unserved groups. */
     final Semaphore unprovenAnswers = new Semaphore(MAX_UNPROVEN_ANSWERS);
 
-    private final Places transfers;
+    private final Permits transfers;
     /** Extra permits, so that small requests never wait for large transfers. */
-    private final Places smallTransfers;
+    private final Permits smallTransfers;
 
     private final LongAdder unserved = new LongAdder();
 
@@ -72,15 +72,15 @@ public final class ServeCapacity {
     public ServeCapacity(ServeConfig config, BandwidthLimits<NodeId> outgoing, Scheduler scheduler) {
         this.outgoing = Objects.requireNonNull(outgoing, "outgoing");
         this.scheduler = Objects.requireNonNull(scheduler, "scheduler");
-        this.transfers = new Places(config.maxTransfers(), config.maxTransfersPerPeer());
-        this.smallTransfers = new Places(config.maxSmallTransfers(), Math.max(1, config.maxSmallTransfers() / 2));
-        this.refusals = new Places(config.maxRefusals(), config.maxRefusalsPerPeer());
+        this.transfers = new Permits(config.maxTransfers(), config.maxTransfersPerPeer());
+        this.smallTransfers = new Permits(config.maxSmallTransfers(), Math.max(1, config.maxSmallTransfers() / 2));
+        this.refusals = new Permits(config.maxRefusals(), config.maxRefusalsPerPeer());
     }
 
     /** Returns a permit for one transfer to {@code peer}, or null if none is free. The caller must close it. */
-    Places.@Nullable Place enterTransfer(NodeId peer, boolean small) {
-        Places.Place place = transfers.enter(peer);
-        return place == null && small ? smallTransfers.enter(peer) : place;
+    Permits.@Nullable Permit enterTransfer(NodeId peer, boolean small) {
+        Permits.Permit permit = transfers.enter(peer);
+        return permit == null && small ? smallTransfers.enter(peer) : permit;
     }
 
     /**
@@ -114,7 +114,7 @@ public final class ServeCapacity {
                 MAX_UNPROVEN_ANSWERS - unprovenAnswers.availablePermits(),
                 refusals.taken() + strangersRefusals.taken(),
                 buffers.taken(),
-                buffers.kept());
+                buffers.idle());
     }
 
     /**
@@ -126,7 +126,7 @@ public final class ServeCapacity {
      * @param unprovenAnswers uniform refusals and ends for unserved groups being written
      * @param refusals refusals of whole requests being written, to members and others
      * @param buffers buffers in use
-     * @param idleBuffers free buffers kept for reuse
+     * @param idleBuffers free buffers that wait for reuse
      */
     public record Usage(
             int transfers,

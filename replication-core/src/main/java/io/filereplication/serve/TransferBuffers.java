@@ -47,7 +47,7 @@ final class TransferBuffers {
         return taken;
     }
 
-    synchronized int kept() {
+    synchronized int idle() {
         return free.size();
     }
 }

@@ -62,23 +62,22 @@ public final class AnswerReader {
     /**
      * Reads the next message of {@code packet}.
      *
-     * @throws SessionRefusedException if the packet is the uniform refusal and the first of the answer
-     * @throws ForgedMessageException if the message was not made for this position
-     * @throws MalformedMessageException if the bytes are no message, or one that the protocol does not allow here
+     * @throws WireException if the packet is the uniform refusal and the first of the answer, if the message was not made for this
+     *     position, or if the bytes are no message that the protocol allows here
      */
     public AnswerMessage next(PacketReader packet) throws WireException {
         if (sequence == 0 && packet.isUnproven()) {
             over = true;
-            throw new SessionRefusedException("The peer refused the session of this request");
+            throw new WireException(WireException.Kind.SESSION_REFUSED, "The peer refused the session of this request");
         }
         FieldReader fields = new FieldReader(packet.peek(Protocol.ANSWER_HEADER_BYTES));
         if (fields.i32() != Protocol.MAGIC || fields.u8() != version) {
-            throw new MalformedMessageException("A message has the wrong magic number or version");
+            throw WireException.malformed("A message has the wrong magic number or version");
         }
         MessageKind kind = MessageKind.of(fields.u8());
         int bytes = kind == null ? 0 : headerBytes(kind, packet);
         if (kind == null || bytes == 0) {
-            throw new MalformedMessageException("A message has an unknown kind");
+            throw WireException.malformed("A message has an unknown kind");
         }
         int place = fields.u16();
         boolean here = fields.sessionId().equals(session) && fields.i64() == counter && fields.i64() == sequence;
@@ -86,11 +85,11 @@ public final class AnswerReader {
         int tagAt = bytes - Protocol.TAG_BYTES;
         Tagger tagger = taggers.computeIfAbsent(kind, keys::tagger);
         if (!tagger.update(message, 0, tagAt).matches(message, tagAt)) {
-            throw new ForgedMessageException(
+            throw WireException.forged(
                     ProofFailure.ANSWER_TAG, "The tag of a message of the kind " + kind + " is wrong");
         }
         if (!here || over) {
-            throw new ForgedMessageException(
+            throw WireException.forged(
                     ProofFailure.ANSWER_PLACE,
                     "A message of the kind " + kind + " was repeated, reordered or sent for another request");
         }
@@ -100,7 +99,7 @@ public final class AnswerReader {
     }
 
     /** Returns the length of the next message without the data of a frame, or 0 if the answer to this request has no such message. */
-    private int headerBytes(MessageKind kind, PacketReader packet) throws MalformedMessageException {
+    private int headerBytes(MessageKind kind, PacketReader packet) throws WireException {
         return switch (kind) {
             case ACKNOWLEDGEMENT -> Protocol.ACKNOWLEDGEMENT_BYTES;
             case REFUSAL -> Protocol.REFUSAL_BYTES;
@@ -120,7 +119,7 @@ public final class AnswerReader {
     }
 
     private AnswerMessage read(MessageKind kind, int place, FieldReader fields, PacketReader packet)
-            throws MalformedMessageException {
+            throws WireException {
         return switch (kind) {
             case ACKNOWLEDGEMENT -> acknowledged(place, fields);
             case REFUSAL -> refused(place, RefusalCode.of(fields.u16()));
@@ -136,26 +135,26 @@ public final class AnswerReader {
                 yield new AnswerMessage.Offered(SnapshotCodec.readOffers(fields));
             }
             case HELLO, HELLO_ANSWER, REQUEST, UNPROVEN, HOLD, SNAPSHOTS ->
-                throw new MalformedMessageException("A message of the kind " + kind + " cannot be part of an answer");
+                throw WireException.malformed("A message of the kind " + kind + " cannot be part of an answer");
         };
     }
 
     /** Ends the answer with a message about the whole request. */
-    private void endWith(MessageKind kind, int place) throws MalformedMessageException {
+    private void endWith(MessageKind kind, int place) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
-            throw new MalformedMessageException("A message of the kind " + kind + " names item " + place);
+            throw WireException.malformed("A message of the kind " + kind + " names item " + place);
         }
         over = true;
     }
 
-    private AnswerMessage acknowledged(int place, FieldReader fields) throws MalformedMessageException {
+    private AnswerMessage acknowledged(int place, FieldReader fields) throws WireException {
         boolean due = place == item + 1 && place < items.size() && position == itemEnd;
         if (!due) {
-            throw new MalformedMessageException("Item " + place + " was acknowledged out of order");
+            throw WireException.malformed("Item " + place + " was acknowledged out of order");
         }
         WantedRange wanted = items.get(place);
         if (fields.i64() != wanted.offset() || fields.i64() != wanted.length()) {
-            throw new MalformedMessageException("Item " + place + " was acknowledged with the wrong range");
+            throw WireException.malformed("Item " + place + " was acknowledged with the wrong range");
         }
         item = place;
         position = wanted.offset();
@@ -163,7 +162,7 @@ public final class AnswerReader {
         return new AnswerMessage.Acknowledged(place, fields.sha256());
     }
 
-    private AnswerMessage refused(int place, @Nullable RefusalCode code) throws MalformedMessageException {
+    private AnswerMessage refused(int place, @Nullable RefusalCode code) throws WireException {
         if (place == Protocol.WHOLE_REQUEST && item == -1) {
             over = true;
             return new AnswerMessage.AllRefused(code);
@@ -171,41 +170,40 @@ public final class AnswerReader {
         boolean instead = place == item + 1 && place < items.size() && position == itemEnd;
         boolean midway = place == item && position < itemEnd;
         if (!instead && !midway) {
-            throw new MalformedMessageException("Item " + place + " was refused out of order");
+            throw WireException.malformed("Item " + place + " was refused out of order");
         }
         item = place;
         position = itemEnd;
         return new AnswerMessage.Refused(place, code);
     }
 
-    private AnswerMessage frame(int place, FieldReader fields, PacketReader packet) throws MalformedMessageException {
+    private AnswerMessage frame(int place, FieldReader fields, PacketReader packet) throws WireException {
         long offset = fields.i64();
         int length = fields.i32();
         Sha256 prefixAtEnd = fields.sha256();
         // A frame ends where a prefix digest exists: at a chunk boundary or at the end of the file.
         long due = Math.min(Protocol.CHUNK_BYTES, itemEnd - position);
         if (place != item || offset != position || length <= 0 || length != due) {
-            throw new MalformedMessageException(
-                    "A frame of " + length + " bytes of item " + place + " came out of order");
+            throw WireException.malformed("A frame of " + length + " bytes of item " + place + " came out of order");
         }
         position += length;
         frameBytes += length;
         return new AnswerMessage.Frame(place, offset, length, prefixAtEnd, packet.take(length));
     }
 
-    private static AnswerMessage waiting(int place) throws MalformedMessageException {
+    private static AnswerMessage waiting(int place) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
-            throw new MalformedMessageException("A wait message names item " + place);
+            throw WireException.malformed("A wait message names item " + place);
         }
         return new AnswerMessage.Wait();
     }
 
-    private AnswerMessage trailer(int place, FieldReader fields) throws MalformedMessageException {
+    private AnswerMessage trailer(int place, FieldReader fields) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
-            throw new MalformedMessageException("A trailer names item " + place);
+            throw WireException.malformed("A trailer names item " + place);
         }
         if (item != items.size() - 1 || position != itemEnd || fields.i64() != frameBytes) {
-            throw new MalformedMessageException("The answer was closed before it was complete");
+            throw WireException.malformed("The answer was closed before it was complete");
         }
         over = true;
         return new AnswerMessage.Trailer();

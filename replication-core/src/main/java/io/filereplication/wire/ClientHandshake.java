@@ -38,35 +38,33 @@ public final class ClientHandshake {
      * Verifies the server's {@code answer} and returns the session. The client proves to the server that it knows the secret
      * with its first request.
      *
-     * @throws SessionRefusedException if the server sent the uniform refusal
-     * @throws ForgedMessageException if a sender without the secret made the answer, or the answer belongs to another hello
-     * @throws NoCommonVersionException if the server supports none of our versions
-     * @throws NoRoomException if the server has no room for another session now
-     * @throws MalformedMessageException if the bytes are no answer to a hello
+     * @throws WireException of any kind. An answer to another hello counts as forged
      */
     public ClientSession complete(ByteBuffer answer) throws WireException {
         if (Unproven.is(answer)) {
-            throw new SessionRefusedException("The peer refused the handshake");
+            throw new WireException(WireException.Kind.SESSION_REFUSED, "The peer refused the handshake");
         }
         ByteBuffer message = answer.slice();
         HelloAnswer said = HelloAnswer.read(message);
         if (!HelloAnswer.isTaggedWith(schedule.helloAnswerKey(hello.nonce(), said.nonce()), hello, message)) {
-            throw new ForgedMessageException(
+            throw WireException.forged(
                     ProofFailure.HELLO_ANSWER_TAG, "The tag of the peer's answer to the handshake is wrong");
         }
         if (!said.isConsistent()) {
-            throw new MalformedMessageException(
+            throw WireException.malformed(
                     "The peer's answer to the handshake has a session id without a session, or a session without an id");
         }
         if (said.version == HelloAnswer.NO_VERSION) {
-            throw new NoCommonVersionException("No common protocol version: this node has " + hello.minVersion + " to "
-                    + hello.maxVersion + ", the peer " + said.minVersion + " to " + said.maxVersion);
+            throw new WireException(
+                    WireException.Kind.NO_COMMON_VERSION,
+                    "No common protocol version: this node has " + hello.minVersion + " to " + hello.maxVersion
+                            + ", the peer " + said.minVersion + " to " + said.maxVersion);
         }
         if (said.version == HelloAnswer.NO_ROOM) {
-            throw new NoRoomException("The peer has no room for another session now");
+            throw new WireException(WireException.Kind.NO_ROOM, "The peer has no room for another session now");
         }
         if (said.version < hello.minVersion || said.version != Math.min(hello.maxVersion, said.maxVersion)) {
-            throw new MalformedMessageException(
+            throw WireException.malformed(
                     "The peer chose version " + said.version + ", which is not the highest common version");
         }
         SessionKeys keys = schedule.sessionKeys(said.version, hello.nonce(), said.nonce(), said.sessionId);

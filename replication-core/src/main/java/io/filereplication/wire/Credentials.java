@@ -2,6 +2,7 @@ package io.filereplication.wire;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.wire.KeySchedule.Ends;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 

@@ -6,7 +6,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 
-/** Reads big-endian fields from a message. Throws {@link MalformedMessageException} at the end of the message. */
+/** Reads big-endian fields from a message. Throws {@link WireException} at the end of the message. */
 final class FieldReader {
     private final ByteBuffer bytes;
 
@@ -15,24 +15,24 @@ final class FieldReader {
         this.bytes = message.duplicate();
     }
 
-    int u8() throws MalformedMessageException {
+    int u8() throws WireException {
         return need(1).get() & 0xff;
     }
 
-    int u16() throws MalformedMessageException {
+    int u16() throws WireException {
         return need(2).getShort() & 0xffff;
     }
 
-    int i32() throws MalformedMessageException {
+    int i32() throws WireException {
         return need(4).getInt();
     }
 
-    long i64() throws MalformedMessageException {
+    long i64() throws WireException {
         return need(8).getLong();
     }
 
     /** Reads {@code count} bytes. Checks that they exist before it allocates memory. */
-    byte[] bytes(int count) throws MalformedMessageException {
+    byte[] bytes(int count) throws WireException {
         ByteBuffer there = need(count);
         byte[] taken = new byte[count];
         there.get(taken);
@@ -40,69 +40,69 @@ final class FieldReader {
     }
 
     /** Skips {@code count} bytes. */
-    void skip(int count) throws MalformedMessageException {
+    void skip(int count) throws WireException {
         ByteBuffer there = need(count);
         there.position(there.position() + count);
     }
 
-    Sha256 sha256() throws MalformedMessageException {
+    Sha256 sha256() throws WireException {
         return Sha256.read(need(Sha256.BYTES));
     }
 
-    SessionId sessionId() throws MalformedMessageException {
+    SessionId sessionId() throws WireException {
         return new SessionId(i64(), i64());
     }
 
     /** Reads a string with a length byte, at most {@code maxBytes} long. Refuses malformed UTF-8, because its encoding would not be unique. */
-    String string(int maxBytes) throws MalformedMessageException {
+    String string(int maxBytes) throws WireException {
         int count = u8();
         if (count > maxBytes) {
-            throw new MalformedMessageException("A string of " + count + " bytes, the limit is " + maxBytes);
+            throw WireException.malformed("A string of " + count + " bytes, the limit is " + maxBytes);
         }
         return text(count);
     }
 
     /** Reads {@code count} bytes as text. */
-    String text(int count) throws MalformedMessageException {
+    String text(int count) throws WireException {
         ByteBuffer utf8 = ByteBuffer.wrap(bytes(count));
         try {
             return StandardCharsets.UTF_8.newDecoder().decode(utf8).toString();
         } catch (CharacterCodingException e) {
-            throw new MalformedMessageException("A string is not well-formed UTF-8");
+            throw WireException.malformed("A string is not well-formed UTF-8");
         }
     }
 
-    NodeId nodeId() throws MalformedMessageException {
+    NodeId nodeId() throws WireException {
         String text = string(NodeId.MAX_BYTES);
         try {
             return NodeId.of(text);
         } catch (IllegalArgumentException e) {
-            throw new MalformedMessageException("A message has an invalid node id");
+            throw WireException.malformed("A message has an invalid node id");
         }
     }
 
     /** Reads magic, version and kind. Refuses a wrong magic or kind and returns the version. */
-    int preamble(MessageKind expected) throws MalformedMessageException {
+    int preamble(MessageKind expected) throws WireException {
         if (i32() != Protocol.MAGIC) {
-            throw new MalformedMessageException("A message does not begin with the magic number");
+            throw WireException.malformed("A message does not begin with the magic number");
         }
         int version = u8();
         if (u8() != expected.code()) {
-            throw new MalformedMessageException("A message is not of the kind " + expected);
+            throw WireException.malformed("A message is not of the kind " + expected);
         }
         return version;
     }
 
     /** Refuses bytes after the last field. */
-    void end() throws MalformedMessageException {
+    void end() throws WireException {
         if (bytes.hasRemaining()) {
-            throw new MalformedMessageException("A message has " + bytes.remaining() + " bytes too many");
+            throw WireException.malformed("A message has " + bytes.remaining() + " bytes too many");
         }
     }
 
-    private ByteBuffer need(int count) throws MalformedMessageException {
+    private ByteBuffer need(int count) throws WireException {
         if (bytes.remaining() < count) {
-            throw new MalformedMessageException("A message is " + (count - bytes.remaining()) + " bytes too short");
+            throw WireException.malformed("A message is " + (count - bytes.remaining()) + " bytes too short");
         }
         return bytes;
     }

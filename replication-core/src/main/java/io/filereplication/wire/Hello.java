@@ -53,10 +53,10 @@ final class Hello {
     }
 
     /** Reads the fields of a hello. Do not trust them before the tag is verified. */
-    static Hello read(ByteBuffer message) throws MalformedMessageException {
+    static Hello read(ByteBuffer message) throws WireException {
         FieldReader fields = new FieldReader(message);
         if (fields.preamble(MessageKind.HELLO) != Protocol.HELLO_FORMAT) {
-            throw new MalformedMessageException("A hello has an unknown format");
+            throw WireException.malformed("A hello has an unknown format");
         }
         int min = fields.u8();
         int max = fields.u8();

@@ -55,10 +55,10 @@ final class HelloAnswer {
     }
 
     /** Reads the fields. Do not trust them before {@link #isTaggedWith} returns true. */
-    static HelloAnswer read(ByteBuffer message) throws MalformedMessageException {
+    static HelloAnswer read(ByteBuffer message) throws WireException {
         FieldReader fields = new FieldReader(message);
         if (fields.preamble(MessageKind.HELLO_ANSWER) != Protocol.HELLO_FORMAT) {
-            throw new MalformedMessageException("An answer to a hello has an unknown format");
+            throw WireException.malformed("An answer to a hello has an unknown format");
         }
         int min = fields.u8();
         int max = fields.u8();

@@ -78,9 +78,9 @@ final class HoldCodec {
     }
 
     /** Reads the files of a verified request. {@code body} is the part between header and tag. */
-    static List<FileToHold> read(int count, ByteBuffer body) throws MalformedMessageException {
+    static List<FileToHold> read(int count, ByteBuffer body) throws WireException {
         if (count < 1 || count > Protocol.MAX_HELD_FILES) {
-            throw new MalformedMessageException(
+            throw WireException.malformed(
                     "A request to hold " + count + " files, allowed are 1 to " + Protocol.MAX_HELD_FILES);
         }
         FieldReader fields = new FieldReader(body);
@@ -92,7 +92,7 @@ final class HoldCodec {
         return files;
     }
 
-    private static FileToHold read(FieldReader fields) throws MalformedMessageException {
+    private static FileToHold read(FieldReader fields) throws WireException {
         try {
             FilePath path = FilePath.ofUtf8(fields.bytes(fields.u16()));
             Sha256 sha256 = fields.sha256();
@@ -104,7 +104,7 @@ final class HoldCodec {
             }
             return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes));
         } catch (IllegalArgumentException e) {
-            throw new MalformedMessageException("A request to hold files has an invalid file: " + e.getMessage());
+            throw WireException.malformed("A request to hold files has an invalid file: " + e.getMessage());
         }
     }
 
@@ -115,7 +115,7 @@ final class HoldCodec {
         }
     }
 
-    static List<HoldAnswer> readAnswers(int count, FieldReader fields) throws MalformedMessageException {
+    static List<HoldAnswer> readAnswers(int count, FieldReader fields) throws WireException {
         List<HoldAnswer> answers = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
             int state = fields.u8();

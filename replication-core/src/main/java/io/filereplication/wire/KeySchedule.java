@@ -1,5 +1,7 @@
 package io.filereplication.wire;
 
+import io.filereplication.GroupId;
+import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.EnumMap;
@@ -93,4 +95,7 @@ final class KeySchedule {
                 .put(serverNonce)
                 .array();
     }
+
+    /** The cluster, the group and the two nodes of a session. Every key is derived from all four. */
+    record Ends(String clusterName, GroupId group, NodeId client, NodeId server) {}
 }

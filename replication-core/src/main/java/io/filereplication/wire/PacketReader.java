@@ -27,12 +27,12 @@ public final class PacketReader {
     }
 
     /** Returns true if the packet is the uniform refusal. */
-    boolean isUnproven() throws MalformedMessageException {
+    boolean isUnproven() throws WireException {
         return remaining == Protocol.PREAMBLE_BYTES && Unproven.is(peek(Protocol.PREAMBLE_BYTES));
     }
 
     /** Returns the next {@code count} bytes in one buffer without consuming them. */
-    ByteBuffer peek(int count) throws MalformedMessageException {
+    ByteBuffer peek(int count) throws WireException {
         int was = current;
         int wasRemaining = remaining;
         List<ByteBuffer> parts = take(count);
@@ -48,10 +48,9 @@ public final class PacketReader {
     }
 
     /** Consumes the next {@code count} bytes and returns them without copying. */
-    List<ByteBuffer> take(int count) throws MalformedMessageException {
+    List<ByteBuffer> take(int count) throws WireException {
         if (count > remaining) {
-            throw new MalformedMessageException(
-                    "A packet is " + (count - remaining) + " bytes too short for its message");
+            throw WireException.malformed("A packet is " + (count - remaining) + " bytes too short for its message");
         }
         List<ByteBuffer> parts = new ArrayList<>(2);
         int missing = count;
@@ -70,7 +69,7 @@ public final class PacketReader {
     }
 
     /** Consumes the next {@code count} bytes and returns them in one buffer. */
-    ByteBuffer takeWhole(int count) throws MalformedMessageException {
+    ByteBuffer takeWhole(int count) throws WireException {
         List<ByteBuffer> parts = take(count);
         if (parts.size() == 1) {
             return parts.get(0);

@@ -49,17 +49,17 @@ public final class ProvenRequest {
     }
 
     /** The files to hold, 1 to {@link Protocol#MAX_HELD_FILES}. */
-    public List<FileToHold> filesToHold() throws MalformedMessageException {
+    public List<FileToHold> filesToHold() throws WireException {
         return HoldCodec.read(count, body);
     }
 
     /** The snapshot that the client needs, or null if it only wants to know what there is. */
-    public @Nullable SnapshotId neededSnapshot() throws MalformedMessageException {
+    public @Nullable SnapshotId neededSnapshot() throws WireException {
         return SnapshotCodec.read(count, body);
     }
 
     /** The requested items, 1 to {@link Protocol#MAX_ITEMS}. An invalid item does not affect the others. */
-    public List<RequestedItem> items() throws MalformedMessageException {
+    public List<RequestedItem> items() throws WireException {
         return RequestCodec.read(count, body);
     }
 

@@ -57,10 +57,9 @@ final class RequestCodec {
     }
 
     /** Reads the items of a verified request. {@code body} is the part between header and tag. */
-    static List<RequestedItem> read(int count, ByteBuffer body) throws MalformedMessageException {
+    static List<RequestedItem> read(int count, ByteBuffer body) throws WireException {
         if (count < 1 || count > Protocol.MAX_ITEMS) {
-            throw new MalformedMessageException(
-                    "A request for " + count + " files, allowed are 1 to " + Protocol.MAX_ITEMS);
+            throw WireException.malformed("A request for " + count + " files, allowed are 1 to " + Protocol.MAX_ITEMS);
         }
         FieldReader fields = new FieldReader(body);
         List<RequestedItem> items = new ArrayList<>(count);
@@ -72,13 +71,13 @@ final class RequestCodec {
         }
         fields.end();
         if (total > Protocol.MAX_ANSWER_BYTES) {
-            throw new MalformedMessageException(
+            throw WireException.malformed(
                     "A request for " + total + " bytes, the limit is " + Protocol.MAX_ANSWER_BYTES);
         }
         return items;
     }
 
-    private static RequestedItem read(FieldReader fields) throws MalformedMessageException {
+    private static RequestedItem read(FieldReader fields) throws WireException {
         int flags = fields.u8();
         byte[] path = path(fields);
         Sha256 sha256 = fields.sha256();
@@ -106,7 +105,7 @@ final class RequestCodec {
     }
 
     /** Reads a path. Skips a path above the maximum length and returns null. */
-    private static byte @Nullable [] path(FieldReader fields) throws MalformedMessageException {
+    private static byte @Nullable [] path(FieldReader fields) throws WireException {
         int count = fields.u16();
         if (count > FilePath.MAX_BYTES) {
             fields.skip(count);

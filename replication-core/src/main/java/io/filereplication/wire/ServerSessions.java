@@ -5,7 +5,9 @@ import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -95,10 +97,10 @@ public final class ServerSessions {
         KeySchedule schedule = new KeySchedule(secret, credentials.asServerOf(hello.client));
         boolean genuine = hello.isTaggedWith(schedule.helloKey(hello.nonce()));
         if (named == null) {
-            throw new ForgedMessageException(ProofFailure.UNKNOWN_KEY, "A hello has an unknown key id");
+            throw WireException.forged(ProofFailure.UNKNOWN_KEY, "A hello has an unknown key id");
         }
         if (!genuine) {
-            throw new ForgedMessageException(
+            throw WireException.forged(
                     ProofFailure.HELLO_TAG,
                     "The tag of a hello is wrong: the sender may have another secret, cluster name or group");
         }
@@ -128,7 +130,7 @@ public final class ServerSessions {
     }
 
     /** Stores the session and returns it. For a repeated hello whose session is still unproven, returns that session. Returns null if there is no room. */
-    private synchronized @Nullable ServerSession store(ServerSession session) throws ForgedMessageException {
+    private synchronized @Nullable ServerSession store(ServerSession session) throws WireException {
         expire();
         ServerSession before = unproven.values().stream()
                 .filter(other -> other.client.equals(session.client) && other.hello.hasNonce(session.hello.nonce()))
@@ -138,7 +140,7 @@ public final class ServerSessions {
             return before;
         }
         if (heard.contains(session.hello.nonce())) {
-            throw new ForgedMessageException(ProofFailure.REPEATED_HELLO, "A hello was used again after its session");
+            throw WireException.forged(ProofFailure.REPEATED_HELLO, "A hello was used again after its session");
         }
         if (!makeRoomForUnproven(session.client)) {
             return null;
@@ -179,7 +181,7 @@ public final class ServerSessions {
         ByteBuffer request = message.slice();
         int bytes = request.limit();
         if (bytes < Protocol.REQUEST_HEADER_BYTES + Protocol.TAG_BYTES || bytes > Protocol.MAX_REQUEST_BYTES) {
-            throw new MalformedMessageException("A request has a wrong length: " + bytes + " bytes");
+            throw WireException.malformed("A request has a wrong length: " + bytes + " bytes");
         }
         FieldReader fields = new FieldReader(request);
         MessageKind claimed = kindOf(request);
@@ -191,7 +193,7 @@ public final class ServerSessions {
         ServerSession session = find(id);
         int end = bytes - Protocol.TAG_BYTES;
         if (!session.keys.tagger(kind).update(request, 0, end).matches(request, end)) {
-            throw new ForgedMessageException(ProofFailure.REQUEST_TAG, "The tag of a request is wrong");
+            throw WireException.forged(ProofFailure.REQUEST_TAG, "The tag of a request is wrong");
         }
         prove(session, counter, members.members());
         ByteBuffer body = request.slice(Protocol.REQUEST_HEADER_BYTES, end - Protocol.REQUEST_HEADER_BYTES);
@@ -199,7 +201,7 @@ public final class ServerSessions {
         return new ProvenRequest(session.client, version == session.version, kind, count, body, sealer);
     }
 
-    private ServerSession find(SessionId id) throws ForgedMessageException {
+    private ServerSession find(SessionId id) throws WireException {
         ServerSession session;
         synchronized (this) {
             session = proven.get(id);
@@ -210,12 +212,11 @@ public final class ServerSessions {
             }
         }
         if (session == null) {
-            throw new ForgedMessageException(
-                    ProofFailure.UNKNOWN_SESSION, "A request names a session that does not exist");
+            throw WireException.forged(ProofFailure.UNKNOWN_SESSION, "A request names a session that does not exist");
         }
         if (!credentials.secrets().accepts(session.secret)) {
             drop(id);
-            throw new ForgedMessageException(
+            throw WireException.forged(
                     ProofFailure.WITHDRAWN_SECRET,
                     "The session of a request began with a secret that is no longer accepted");
         }
@@ -227,14 +228,13 @@ public final class ServerSessions {
         proven.remove(id);
     }
 
-    private synchronized void prove(ServerSession session, long counter, Set<NodeId> now)
-            throws ForgedMessageException {
+    private synchronized void prove(ServerSession session, long counter, Set<NodeId> now) throws WireException {
         boolean waits = unproven.containsKey(session.id);
         if (!waits && !proven.containsKey(session.id)) {
-            throw new ForgedMessageException(ProofFailure.UNKNOWN_SESSION, "The session of a request has just ended");
+            throw WireException.forged(ProofFailure.UNKNOWN_SESSION, "The session of a request has just ended");
         }
         if (!session.window.accept(counter)) {
-            throw new ForgedMessageException(ProofFailure.REPEATED_COUNTER, "The counter of a request was used before");
+            throw WireException.forged(ProofFailure.REPEATED_COUNTER, "The counter of a request was used before");
         }
         session.usedNanos = nanoTime.getAsLong();
         session.requests++;
@@ -296,5 +296,79 @@ public final class ServerSessions {
     public synchronized int unproven() {
         expire();
         return unproven.size();
+    }
+
+    /**
+     * The answer to a genuine hello.
+     *
+     * @param answer the whole message; read-only
+     * @param opensSession true if this call opened a session. Each hello opens at most one session. False for a repeated hello, and
+     *     if there is no room or no common version. An attacker can replay a recorded hello and get such an answer any number of
+     *     times.
+     */
+    public record AnsweredHello(ByteBuffer answer, boolean opensSession) {}
+
+    /** The server's side of a session. Guarded by {@link ServerSessions}, except for the final fields. */
+    private static final class ServerSession {
+        final SessionId id;
+        final NodeId client;
+        final ClusterSecret secret;
+        final int version;
+        final SessionKeys keys;
+        final long begunNanos;
+        final Hello hello;
+        final byte[] answer;
+        final ReplayWindow window = new ReplayWindow();
+        /** The time since which this session has not been a proven session of a member. */
+        long unprovenSinceNanos;
+
+        long usedNanos;
+        long requests;
+
+        ServerSession(
+                SessionId id,
+                ClusterSecret secret,
+                int version,
+                SessionKeys keys,
+                long begunNanos,
+                Hello hello,
+                byte[] answer) {
+            this.id = id;
+            this.client = hello.client;
+            this.secret = secret;
+            this.version = version;
+            this.keys = keys;
+            this.begunNanos = begunNanos;
+            this.unprovenSinceNanos = begunNanos;
+            this.usedNanos = begunNanos;
+            this.hello = hello;
+            this.answer = answer;
+        }
+    }
+
+    /**
+     * Remembers recent genuine hellos, so that a replayed hello opens no second session. Stores only the first eight bytes of each
+     * random nonce. If two hellos share them by chance, the second client retries with a new nonce.
+     *
+     * <p>Not thread-safe.
+     */
+    static final class HeardHellos {
+        /** More than a peer sends in a month. Above this number, the oldest are forgotten. */
+        static final int MAX_REMEMBERED = 16_384;
+
+        private final Set<Long> nonces = new LinkedHashSet<>();
+
+        boolean contains(byte[] nonce) {
+            return nonces.contains(ByteBuffer.wrap(nonce).getLong());
+        }
+
+        void add(byte[] nonce) {
+            if (nonces.size() >= MAX_REMEMBERED) {
+                Iterator<Long> oldest = nonces.iterator();
+                oldest.next();
+                oldest.remove();
+            }
+            nonces.add(ByteBuffer.wrap(nonce).getLong());
+        }
     }
 }

@@ -46,23 +46,23 @@ final class SnapshotCodec {
     }
 
     /** Reads a verified question. {@code body} is the part between header and tag. */
-    static @Nullable SnapshotId read(int count, ByteBuffer body) throws MalformedMessageException {
+    static @Nullable SnapshotId read(int count, ByteBuffer body) throws WireException {
         FieldReader fields = new FieldReader(body);
         int needed = fields.u8();
         SnapshotId id = snapshotId(fields);
         fields.end();
         boolean isKnown = needed == 1 || (needed == 0 && id.term() == 0 && id.index() == 0);
         if (count != 0 || !isKnown) {
-            throw new MalformedMessageException("A question for snapshots has an invalid field");
+            throw WireException.malformed("A question for snapshots has an invalid field");
         }
         return needed == 1 ? id : null;
     }
 
-    private static SnapshotId snapshotId(FieldReader fields) throws MalformedMessageException {
+    private static SnapshotId snapshotId(FieldReader fields) throws WireException {
         long term = fields.i64();
         long index = fields.i64();
         if (term < 0 || index < 0) {
-            throw new MalformedMessageException("A snapshot has the term " + term + " and the index " + index);
+            throw WireException.malformed("A snapshot has the term " + term + " and the index " + index);
         }
         return new SnapshotId(term, index);
     }
@@ -73,10 +73,10 @@ final class SnapshotCodec {
     }
 
     /** Length of the answer that begins with {@code start}, which is not verified yet. */
-    static int answerBytes(ByteBuffer start) throws MalformedMessageException {
+    static int answerBytes(ByteBuffer start) throws WireException {
         int offers = start.get(Protocol.ANSWER_HEADER_BYTES) & 0xff;
         if (offers > Protocol.MAX_OFFERS) {
-            throw new MalformedMessageException(
+            throw WireException.malformed(
                     "An answer offers " + offers + " snapshots, allowed are at most " + Protocol.MAX_OFFERS);
         }
         return answerBytes(offers);
@@ -92,7 +92,7 @@ final class SnapshotCodec {
         }
     }
 
-    static List<SnapshotOffer> readOffers(FieldReader fields) throws MalformedMessageException {
+    static List<SnapshotOffer> readOffers(FieldReader fields) throws WireException {
         int count = fields.u8();
         List<SnapshotOffer> offers = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
@@ -101,7 +101,7 @@ final class SnapshotCodec {
             long listBytes = fields.i64();
             long totalBytes = fields.i64();
             if (listBytes < 0 || totalBytes < 0) {
-                throw new MalformedMessageException("The offered snapshot " + id + " has a negative size");
+                throw WireException.malformed("The offered snapshot " + id + " has a negative size");
             }
             offers.add(new SnapshotOffer(id, list, listBytes, totalBytes));
         }

@@ -1,20 +1,50 @@
 package io.filereplication.wire;
 
-/** A message is not acceptable. The subclass says why. The exception's text never contains bytes of the peer. */
-public abstract sealed class WireException extends Exception
-        permits ForgedMessageException,
-                MalformedMessageException,
-                NoCommonVersionException,
-                NoRoomException,
-                SessionRefusedException {
+/** A message is not acceptable. The kind says why. The exception's text never contains bytes of the peer. */
+public final class WireException extends Exception {
     private static final long serialVersionUID = 1L;
 
-    WireException(String message) {
+    /** The reasons. */
+    public enum Kind {
+        /** The bytes are not a valid message, or the message is not allowed here. Close the connection. */
+        MALFORMED,
+        /** A message has a wrong tag, session, counter or sequence number. Close the connection. */
+        FORGED,
+        /** The peer sent the uniform refusal: it does not know the session, or did not accept our proof. Open a new session. */
+        SESSION_REFUSED,
+        /** The two builds have no common protocol version. Upgrade one of them. */
+        NO_COMMON_VERSION,
+        /** The peer proved itself but has no room for another session now. Retry soon. */
+        NO_ROOM
+    }
+
+    private final Kind kind;
+    private final ProofFailure failure;
+
+    WireException(Kind kind, String message) {
+        this(kind, ProofFailure.MALFORMED, message);
+    }
+
+    private WireException(Kind kind, ProofFailure failure, String message) {
         super(message);
+        this.kind = kind;
+        this.failure = failure;
+    }
+
+    static WireException malformed(String message) {
+        return new WireException(Kind.MALFORMED, message);
+    }
+
+    static WireException forged(ProofFailure failure, String message) {
+        return new WireException(Kind.FORGED, failure, message);
+    }
+
+    public Kind kind() {
+        return kind;
     }
 
     /** The reason for counters and the log. */
     public ProofFailure proofFailure() {
-        return ProofFailure.MALFORMED;
+        return failure;
     }
 }

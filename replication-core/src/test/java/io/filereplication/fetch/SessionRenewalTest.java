@@ -10,7 +10,6 @@ import io.filereplication.loopback.MemoryTransport.Sent;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.FileServer;
-import io.filereplication.serve.Holdings;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.ProofFailure;
@@ -267,9 +266,15 @@ class SessionRenewalTest extends FetchFixture {
         RotatedSecrets theirs = new RotatedSecrets(directory.resolve("theirs"), scheduler::nanoTime);
         mine.write(List.of("k1", "k2"));
         theirs.write(List.of("k1", "k2"));
-        Holdings holdings = new Holdings(
-                peer.manifest, peer.files.files(), () -> peer.members, bad -> true, (asker, files) -> List.of());
-        try (FileServer server = new FileServer(credentials(theirs, PEER), holdings, peer.capacity, new Random(5))) {
+        try (FileServer server = new FileServer(
+                credentials(theirs, PEER),
+                peer.manifest,
+                peer.files.files(),
+                () -> peer.members,
+                bad -> true,
+                (asker, files) -> List.of(),
+                peer.capacity,
+                new Random(5))) {
             network.connect(PEER, server::serve);
             AuthenticatedFetcher rotating = fetcher(credentials(mine, ME));
             assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(ALL);

@@ -6,7 +6,6 @@ import io.filereplication.GroupId;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.serve.FileServer;
-import io.filereplication.serve.Holdings;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.LocalFiles;
@@ -65,8 +64,15 @@ public final class ServingNode {
     }
 
     private FileServer newServer(long seed) {
-        Holdings holdings = new Holdings(manifest, served, () -> members, this::reverify, this::hold);
-        return new FileServer(credentials(id), holdings, capacity, new Random(id.hashCode() + seed));
+        return new FileServer(
+                credentials(id),
+                manifest,
+                served,
+                () -> members,
+                this::reverify,
+                this::hold,
+                capacity,
+                new Random(id.hashCode() + seed));
     }
 
     /** Answers that this node holds all requested files. */

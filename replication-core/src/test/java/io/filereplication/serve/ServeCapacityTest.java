@@ -96,9 +96,15 @@ class ServeCapacityTest {
     void groupsShareTheirPlaces() throws Exception {
         GroupId otherGroup = GroupId.of("00000000-0000-0000-0000-00000000c3d4");
         Credentials credentials = new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, otherGroup, SERVER);
-        Holdings holdings =
-                new Holdings(node.manifest, node.files.files(), () -> node.members, node.reverified::add, node::hold);
-        try (FileServer second = new FileServer(credentials, holdings, node.capacity, random)) {
+        try (FileServer second = new FileServer(
+                credentials,
+                node.manifest,
+                node.files.files(),
+                () -> node.members,
+                node.reverified::add,
+                node::hold,
+                node.capacity,
+                random)) {
             ClientSession here = connect(node.server(), CLIENT);
             ClientSession there =
                     connect(second, new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, otherGroup, CLIENT));

@@ -25,7 +25,6 @@ import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
-import io.filereplication.serve.Holdings;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.KeptFile;
@@ -173,7 +172,11 @@ final class Life {
         probe = new PullProbe(made);
         server = new FileServer(
                 credentials(),
-                new Holdings(manifest, new ServedFiles(node, files()), members, made::verifySoon, made::hold),
+                manifest,
+                new ServedFiles(node, files()),
+                members,
+                made::verifySoon,
+                made::hold,
                 new ServeCapacity(new ServeConfig(2, 2, 1), outgoing, scheduler),
                 random.split());
         ManifestListener listener = application.after(world.variant().listener(made, node));

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Sha256;
+import io.filereplication.wire.WireException.Kind;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -30,20 +31,20 @@ class AnswerAdversaryTest {
             MessageKind.TRAILER, 80);
 
     private static void assertRefusedAt(int index, List<byte[]> packets, ProofFailure reason) throws WireException {
-        Class<? extends WireException> type =
-                reason == ProofFailure.MALFORMED ? MalformedMessageException.class : ForgedMessageException.class;
+        Kind type = reason == ProofFailure.MALFORMED ? Kind.MALFORMED : Kind.FORGED;
         assertRefusedAt(index, packets, type, reason);
     }
 
-    private static void assertRefusedAt(
-            int index, List<byte[]> packets, Class<? extends WireException> type, ProofFailure reason)
+    private static void assertRefusedAt(int index, List<byte[]> packets, Kind type, ProofFailure reason)
             throws WireException {
         assertThat(Wired.read(Wired.reader(COUNTER, Wired.TWO_FILES), Wired.answer(COUNTER)))
                 .hasSize(6);
         AnswerReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
         Wired.read(reader, packets.subList(0, index));
         assertThatThrownBy(() -> Wired.read(reader, packets.subList(index, index + 1)))
-                .isInstanceOfSatisfying(type, e -> assertThat(e.proofFailure()).isEqualTo(reason));
+                .is(Wired.ofKind(type))
+                .isInstanceOfSatisfying(
+                        WireException.class, e -> assertThat(e.proofFailure()).isEqualTo(reason));
         AnswerReader again = Wired.reader(COUNTER, Wired.TWO_FILES);
         Wired.read(again, Wired.answer(COUNTER));
         assertThat(again.isOver()).isTrue();
@@ -155,7 +156,7 @@ class AnswerAdversaryTest {
     @Test
     void theUniformRefusalMeansSomethingOnlyAtTheBeginning() throws WireException {
         byte[] unproven = Wired.copy(Unproven.message());
-        assertRefusedAt(0, List.of(unproven), SessionRefusedException.class, ProofFailure.MALFORMED);
+        assertRefusedAt(0, List.of(unproven), Kind.SESSION_REFUSED, ProofFailure.MALFORMED);
         List<byte[]> packets = new ArrayList<>(Wired.answer(COUNTER));
         packets.add(1, unproven);
         assertRefusedAt(1, packets, ProofFailure.MALFORMED);

@@ -3,6 +3,7 @@ package io.filereplication.wire;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -31,8 +32,7 @@ class AnswerFormTest {
     void aWaitConcernsNoFile(int item) throws WireException {
         byte[] nothing = {};
         assertThat(afterARefusal(MessageKind.WAIT, 0xffff, nothing)).isEqualTo(new AnswerMessage.Wait());
-        assertThatThrownBy(() -> afterARefusal(MessageKind.WAIT, item, nothing))
-                .isExactlyInstanceOf(MalformedMessageException.class);
+        assertThatThrownBy(() -> afterARefusal(MessageKind.WAIT, item, nothing)).is(Wired.ofKind(Kind.MALFORMED));
     }
 
     @ParameterizedTest
@@ -41,7 +41,7 @@ class AnswerFormTest {
         byte[] noBytes = new byte[8];
         assertThat(afterARefusal(MessageKind.TRAILER, 0xffff, noBytes)).isEqualTo(new AnswerMessage.Trailer());
         assertThatThrownBy(() -> afterARefusal(MessageKind.TRAILER, item, noBytes))
-                .isExactlyInstanceOf(MalformedMessageException.class);
+                .is(Wired.ofKind(Kind.MALFORMED));
     }
 
     /** A request can be refused as a whole only before its first file is answered. */
@@ -49,6 +49,6 @@ class AnswerFormTest {
     void aRequestIsNotRefusedAsAWholeAfterAFile() throws WireException {
         byte[] busy = {0, 4};
         assertThatThrownBy(() -> afterARefusal(MessageKind.REFUSAL, 0xffff, busy))
-                .isExactlyInstanceOf(MalformedMessageException.class);
+                .is(Wired.ofKind(Kind.MALFORMED));
     }
 }

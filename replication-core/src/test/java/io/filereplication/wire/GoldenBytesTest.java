@@ -10,6 +10,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.wire.KeySchedule.Ends;
 import java.nio.ByteBuffer;
 import java.util.HexFormat;
 import java.util.List;

@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.wire.KeySchedule.Ends;
+import io.filereplication.wire.ServerSessions.AnsweredHello;
+import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -52,7 +55,7 @@ class HandshakeTest {
         wired.connect();
         ByteBuffer hello = wired.hello(stranger).hello();
 
-        assertThatThrownBy(() -> wired.server.answerHello(hello)).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.answerHello(hello)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.unproven()).isEqualTo(1);
 
         wired.connect();
@@ -62,30 +65,28 @@ class HandshakeTest {
     @Test
     void aHelloForAnotherServerIsRefused() throws WireException {
         ByteBuffer other = new ClientHandshake(wired.client, NodeId.of("n3"), wired.random).hello();
-        assertHelloRefused(hello -> Wired.copy(other), ForgedMessageException.class);
+        assertHelloRefused(hello -> Wired.copy(other), Kind.FORGED);
     }
 
     /** Checks that the server refuses the changed hello, and accepts an honest hello before and after it. */
-    private void assertHelloRefused(UnaryOperator<byte[]> attack, Class<? extends WireException> reason)
-            throws WireException {
+    private void assertHelloRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         int proven = wired.server.proven();
         int unproven = wired.server.unproven();
         ByteBuffer attacked =
                 ByteBuffer.wrap(attack.apply(Wired.copy(wired.hello().hello())));
-        assertThatThrownBy(() -> wired.server.answerHello(attacked)).isExactlyInstanceOf(reason);
+        assertThatThrownBy(() -> wired.server.answerHello(attacked)).is(Wired.ofKind(reason));
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(proven, unproven);
         wired.server.open(Wired.request(wired.connect()));
     }
 
     /** Checks that the client refuses the changed answer, and still accepts the honest answer afterwards. */
-    private void assertAnswerRefused(UnaryOperator<byte[]> attack, Class<? extends WireException> reason)
-            throws WireException {
+    private void assertAnswerRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         ClientHandshake handshake = wired.hello();
         byte[] answer = Wired.copy(wired.server.answerHello(handshake.hello()).answer());
         ByteBuffer attacked = ByteBuffer.wrap(attack.apply(answer.clone()));
-        assertThatThrownBy(() -> handshake.complete(attacked)).isExactlyInstanceOf(reason);
+        assertThatThrownBy(() -> handshake.complete(attacked)).is(Wired.ofKind(reason));
         wired.server.open(Wired.request(handshake.complete(ByteBuffer.wrap(answer))));
         assertThat(wired.server.unproven()).isZero();
     }
@@ -102,21 +103,21 @@ class HandshakeTest {
         byte[] other =
                 Wired.copy(wired.server.answerHello(wired.hello().hello()).answer());
         wired.pass(60);
-        assertAnswerRefused(answer -> other, ForgedMessageException.class);
+        assertAnswerRefused(answer -> other, Kind.FORGED);
     }
 
     @Test
     void aReflectedHelloIsRefused() throws WireException {
         ClientHandshake handshake = wired.hello();
-        assertAnswerRefused(answer -> Wired.copy(handshake.hello()), MalformedMessageException.class);
+        assertAnswerRefused(answer -> Wired.copy(handshake.hello()), Kind.MALFORMED);
         ServerSessions ourselves = new ServerSessions(wired.client, () -> wired.members, wired.now::get, wired.random);
-        assertThatThrownBy(() -> ourselves.answerHello(handshake.hello())).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> ourselves.answerHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
         assertThat(ourselves.unproven()).isZero();
     }
 
     @Test
     void theUniformRefusalIsTold() throws WireException {
-        assertAnswerRefused(answer -> Wired.copy(Unproven.message()), SessionRefusedException.class);
+        assertAnswerRefused(answer -> Wired.copy(Unproven.message()), Kind.SESSION_REFUSED);
     }
 
     @Test
@@ -129,8 +130,7 @@ class HandshakeTest {
         assertThat(wired.server.unproven()).isEqualTo(1);
 
         wired.server.open(Wired.request(handshake.complete(first.answer())));
-        assertThatThrownBy(() -> wired.server.answerHello(handshake.hello()))
-                .isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.answerHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.unproven()).isZero();
     }
 
@@ -141,7 +141,7 @@ class HandshakeTest {
         assertThat(wired.server.answerHello(newer.hello()).opensSession()).isFalse();
         assertThatThrownBy(() ->
                         newer.complete(wired.server.answerHello(newer.hello()).answer()))
-                .isInstanceOf(NoCommonVersionException.class)
+                .is(Wired.ofKind(Kind.NO_COMMON_VERSION))
                 .hasMessageContaining("2 to 3")
                 .hasMessageContaining("1 to 1");
         assertThat(wired.server.unproven()).isZero();
@@ -152,7 +152,7 @@ class HandshakeTest {
     @CsvSource({"1, 1", "1, 3", "2, 3", "4, 4", "254, 254"})
     void aVersionThatIsNotTheHighestInCommonIsRefused(int chosen, int highest) throws WireException {
         assertThat(connectTo(3, 3)).isNotNull();
-        assertThatThrownBy(() -> connectTo(chosen, highest)).isExactlyInstanceOf(MalformedMessageException.class);
+        assertThatThrownBy(() -> connectTo(chosen, highest)).is(Wired.ofKind(Kind.MALFORMED));
         assertThat(connectTo(2, 2)).isNotNull();
     }
 
@@ -180,14 +180,13 @@ class HandshakeTest {
     @Test
     void anAnswerNamesASessionExactlyIfItOpensOne() throws WireException {
         SessionId none = new SessionId(0, 0);
-        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_VERSION, 1, none))
-                .isExactlyInstanceOf(NoCommonVersionException.class);
-        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_ROOM, 3, none)).isExactlyInstanceOf(NoRoomException.class);
+        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_VERSION, 1, none)).is(Wired.ofKind(Kind.NO_COMMON_VERSION));
+        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_ROOM, 3, none)).is(Wired.ofKind(Kind.NO_ROOM));
         assertThat(connectTo(3, 3)).isNotNull();
         for (int without : new int[] {HelloAnswer.NO_VERSION, HelloAnswer.NO_ROOM}) {
-            assertThatThrownBy(() -> connectTo(without, 3)).isExactlyInstanceOf(MalformedMessageException.class);
+            assertThatThrownBy(() -> connectTo(without, 3)).is(Wired.ofKind(Kind.MALFORMED));
         }
-        assertThatThrownBy(() -> connectTo(3, 3, none)).isExactlyInstanceOf(MalformedMessageException.class);
+        assertThatThrownBy(() -> connectTo(3, 3, none)).is(Wired.ofKind(Kind.MALFORMED));
     }
 
     /** A key id has at most 64 bytes, a node id at most 128. */
@@ -221,7 +220,7 @@ class HandshakeTest {
         for (int length = 0; length <= hello.length + 1; length++) {
             int bytes = length;
             if (bytes != hello.length) {
-                assertHelloRefused(message -> Arrays.copyOf(message, bytes), MalformedMessageException.class);
+                assertHelloRefused(message -> Arrays.copyOf(message, bytes), Kind.MALFORMED);
             }
         }
     }
@@ -234,7 +233,7 @@ class HandshakeTest {
             // These bits break the format: magic number, format, kind, both lengths, and invalid names. The tag covers
             // all other bits.
             boolean none = at < 6 || at == 40 || at == 43 || isNoNameWith(bit);
-            assertHelloRefused(flipped(bit), none ? MalformedMessageException.class : ForgedMessageException.class);
+            assertHelloRefused(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
         }
     }
 
@@ -249,12 +248,12 @@ class HandshakeTest {
     void everyFlippedBitAndTruncationOfAnAnswerIsRefused() throws WireException {
         for (int bit = 0; bit < HelloAnswer.BYTES * 8; bit++) {
             boolean none = bit / 8 < 6;
-            assertAnswerRefused(flipped(bit), none ? MalformedMessageException.class : ForgedMessageException.class);
+            assertAnswerRefused(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
         }
         for (int length = 0; length <= HelloAnswer.BYTES + 1; length++) {
             int bytes = length;
             if (bytes != HelloAnswer.BYTES) {
-                assertAnswerRefused(answer -> Arrays.copyOf(answer, bytes), MalformedMessageException.class);
+                assertAnswerRefused(answer -> Arrays.copyOf(answer, bytes), Kind.MALFORMED);
             }
         }
     }
@@ -268,8 +267,7 @@ class HandshakeTest {
         // The id and the counter of the second session, with the tag of the first one.
         System.arraycopy(ofSecond, 8, ofFirst, 8, 16);
 
-        assertThatThrownBy(() -> wired.server.open(ByteBuffer.wrap(ofFirst)))
-                .isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(ByteBuffer.wrap(ofFirst))).is(Wired.ofKind(Kind.FORGED));
         wired.server.open(ByteBuffer.wrap(ofSecond));
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 1);
     }
@@ -289,7 +287,7 @@ class HandshakeTest {
         assertThat(wired.server.open(newer).hasSessionsVersion()).isFalse();
         ClientSession ours = Wired.session(1, answer.sessionId, keys);
         ByteBuffer withUsedCounter = Wired.request(ours);
-        assertThatThrownBy(() -> wired.server.open(withUsedCounter)).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(withUsedCounter)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.open(Wired.request(ours)).hasSessionsVersion()).isTrue();
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.wire.KeySchedule.Ends;
 import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.HexFormat;

@@ -46,7 +46,7 @@ public final class OverheardKeys {
             int key = said.get(40) & 0xff;
             int node = said.get(41 + key) & 0xff;
             return Hello.read(said.slice(0, 42 + key + node + Protocol.TAG_BYTES));
-        } catch (IndexOutOfBoundsException | MalformedMessageException notOne) {
+        } catch (IndexOutOfBoundsException | WireException notOne) {
             return null;
         }
     }

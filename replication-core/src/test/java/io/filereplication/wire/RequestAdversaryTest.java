@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
+import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -38,13 +39,12 @@ class RequestAdversaryTest {
         return Wired.copy(Wired.request(session));
     }
 
-    private void assertRefused(UnaryOperator<byte[]> attack, Class<? extends WireException> reason)
-            throws WireException {
+    private void assertRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(ByteBuffer.wrap(fresh()));
         int proven = wired.server.proven();
         int unproven = wired.server.unproven();
         ByteBuffer attacked = ByteBuffer.wrap(attack.apply(fresh()));
-        assertThatThrownBy(() -> wired.server.open(attacked)).isExactlyInstanceOf(reason);
+        assertThatThrownBy(() -> wired.server.open(attacked)).is(Wired.ofKind(reason));
         wired.server.open(ByteBuffer.wrap(fresh()));
         assertThat(wired.server.proven()).isEqualTo(proven);
         assertThat(wired.server.unproven()).isEqualTo(unproven);
@@ -74,7 +74,7 @@ class RequestAdversaryTest {
                     message[at] ^= 1;
                     return message;
                 },
-                ForgedMessageException.class);
+                Kind.FORGED);
     }
 
     /** Lesson 23: no request is accepted twice. */
@@ -82,7 +82,7 @@ class RequestAdversaryTest {
     void aReplayedRequestIsRefused() throws WireException {
         byte[] heard = fresh();
         wired.server.open(ByteBuffer.wrap(heard));
-        assertRefused(message -> heard, ForgedMessageException.class);
+        assertRefused(message -> heard, Kind.FORGED);
     }
 
     @Test
@@ -96,7 +96,7 @@ class RequestAdversaryTest {
                     System.arraycopy(message, 8, moved, 8, 16);
                     return moved;
                 },
-                ForgedMessageException.class);
+                Kind.FORGED);
     }
 
     @Test
@@ -106,7 +106,7 @@ class RequestAdversaryTest {
         wired.server = wired.newServer();
         session = wired.connect();
         wired.server.open(ByteBuffer.wrap(fresh()));
-        assertRefused(message -> heard, ForgedMessageException.class);
+        assertRefused(message -> heard, Kind.FORGED);
     }
 
     @Test
@@ -115,7 +115,7 @@ class RequestAdversaryTest {
         for (int i = 0; i < ReplayWindow.WIDTH; i++) {
             fresh();
         }
-        assertRefused(message -> held, ForgedMessageException.class);
+        assertRefused(message -> held, Kind.FORGED);
     }
 
     /** Lesson 24: the MAC of one kind of message is invalid for all other kinds. */
@@ -136,7 +136,7 @@ class RequestAdversaryTest {
                     message[5] = (byte) MessageKind.FRAME.code();
                     return message;
                 },
-                MalformedMessageException.class);
+                Kind.MALFORMED);
     }
 
     @Test
@@ -146,11 +146,10 @@ class RequestAdversaryTest {
             int bytes = cut;
             assertRefused(
                     message -> Arrays.copyOf(message, bytes),
-                    cut < HEADER + Protocol.TAG_BYTES ? MalformedMessageException.class : ForgedMessageException.class);
+                    cut < HEADER + Protocol.TAG_BYTES ? Kind.MALFORMED : Kind.FORGED);
         }
-        assertRefused(message -> Arrays.copyOf(message, length + 1), ForgedMessageException.class);
-        assertRefused(
-                message -> Arrays.copyOf(message, Protocol.MAX_REQUEST_BYTES + 1), MalformedMessageException.class);
+        assertRefused(message -> Arrays.copyOf(message, length + 1), Kind.FORGED);
+        assertRefused(message -> Arrays.copyOf(message, Protocol.MAX_REQUEST_BYTES + 1), Kind.MALFORMED);
     }
 
     @Test
@@ -165,7 +164,7 @@ class RequestAdversaryTest {
                         message[at] ^= (byte) mask;
                         return message;
                     },
-                    magicOrKind ? MalformedMessageException.class : ForgedMessageException.class);
+                    magicOrKind ? Kind.MALFORMED : Kind.FORGED);
         }
     }
 
@@ -225,8 +224,7 @@ class RequestAdversaryTest {
         assertThat(itemsWithAPathOf(FilePath.MAX_BYTES, wanted).get(1)).isEqualTo(wanted);
     }
 
-    private static List<RequestedItem> itemsWithAPathOf(int bytes, WantedRange wanted)
-            throws MalformedMessageException {
+    private static List<RequestedItem> itemsWithAPathOf(int bytes, WantedRange wanted) throws WireException {
         ByteBuffer item = RequestCodec.write(List.of(wanted));
         ByteBuffer body = ByteBuffer.allocate(2 * item.limit() + bytes);
         body.put((byte) 0).putShort((short) bytes).put(bytes == 3 ? "a/b".getBytes(UTF_8) : new byte[bytes]);
@@ -277,12 +275,12 @@ class RequestAdversaryTest {
 
     private static void assertMalformed(Edit edit) throws WireException {
         assertThat(itemOf(message -> {})).isEqualTo(Wired.wanted("a/b", 10));
-        assertThatThrownBy(() -> itemOf(edit)).isInstanceOf(MalformedMessageException.class);
+        assertThatThrownBy(() -> itemOf(edit)).is(Wired.ofKind(Kind.MALFORMED));
         assertThat(itemOf(message -> {})).isEqualTo(Wired.wanted("a/b", 10));
     }
 
     /** Returns the parsed item of a request that was edited by somebody who has the keys. */
-    private static RequestedItem itemOf(Edit edit) throws MalformedMessageException {
+    private static RequestedItem itemOf(Edit edit) throws WireException {
         byte[] message = Wired.copy(Wired.request(Wired.session(1, new SessionId(5, 6), Wired.keys(10))));
         edit.apply(message);
         ByteBuffer all = ByteBuffer.wrap(message);

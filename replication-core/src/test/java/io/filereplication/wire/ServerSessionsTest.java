@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.NodeId;
+import io.filereplication.wire.ServerSessions.HeardHellos;
+import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -44,7 +46,7 @@ class ServerSessionsTest {
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
             sessions.add(wired.connect());
         }
-        assertThatThrownBy(wired::connect).isInstanceOf(NoRoomException.class);
+        assertThatThrownBy(wired::connect).is(Wired.ofKind(Kind.NO_ROOM));
         assertThat(wired.server.answerHello(wired.hello().hello()).opensSession())
                 .isFalse();
         wired.pass(6);
@@ -53,7 +55,7 @@ class ServerSessionsTest {
         assertThat(wired.server.unproven()).isEqualTo(ServerSessions.MAX_UNPROVEN_PER_NODE + 1);
         assertThatThrownBy(() -> wired.server.open(Wired.request(sessions.get(0))))
                 .as("the oldest session was replaced")
-                .isInstanceOf(ForgedMessageException.class);
+                .is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(sessions.get(ServerSessions.MAX_UNPROVEN_PER_NODE)));
         wired.server.open(Wired.request(other));
     }
@@ -86,8 +88,9 @@ class ServerSessionsTest {
         wired.pass(31);
         for (ByteBuffer hello : recorded) {
             assertThatThrownBy(() -> wired.server.answerHello(hello))
+                    .is(Wired.ofKind(Kind.FORGED))
                     .isInstanceOfSatisfying(
-                            ForgedMessageException.class,
+                            WireException.class,
                             e -> assertThat(e.proofFailure()).isEqualTo(ProofFailure.REPEATED_HELLO));
         }
         assertThat(wired.server.unproven()).isZero();
@@ -120,7 +123,7 @@ class ServerSessionsTest {
         }
         assertThat(wired.server.proven()).isEqualTo(ServerSessions.MAX_PROVEN_PER_NODE);
         assertThatThrownBy(() -> wired.server.open(Wired.request(sessions.get(1))))
-                .isInstanceOf(ForgedMessageException.class);
+                .is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(sessions.get(0)));
     }
 
@@ -138,8 +141,7 @@ class ServerSessionsTest {
 
         wired.pass(31);
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 0);
-        assertThatThrownBy(() -> wired.server.open(Wired.request(strangers)))
-                .isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(strangers))).is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(members));
     }
 
@@ -173,7 +175,7 @@ class ServerSessionsTest {
         wired.pass(20);
         wired.server.open(Wired.request(session));
         wired.pass(11);
-        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(0, 0);
     }
 
@@ -189,7 +191,7 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(session));
         assertThat(List.of(wired.server.proven(), wired.server.unproven()))
                 .containsExactly(0, ServerSessions.MAX_UNPROVEN_PER_NODE);
-        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
     }
 
     @Test
@@ -198,7 +200,7 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(session));
         wired.server = wired.newServer();
 
-        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.proven()).isZero();
     }
 
@@ -208,10 +210,10 @@ class ServerSessionsTest {
         ClientSession proven = wired.connect();
         wired.server.open(Wired.request(proven));
         wired.pass(31);
-        assertThatThrownBy(() -> wired.server.open(Wired.request(unproven))).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(unproven))).is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(proven));
         wired.pass(3_600);
-        assertThatThrownBy(() -> wired.server.open(Wired.request(proven))).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> wired.server.open(Wired.request(proven))).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.unproven() + wired.server.proven()).isZero();
     }
 
@@ -234,8 +236,8 @@ class ServerSessionsTest {
 
         write(file, fresh);
         wired.pass(2);
-        assertThatThrownBy(() -> server.open(Wired.request(ofOld))).isInstanceOf(ForgedMessageException.class);
-        assertThatThrownBy(() -> open(server, old)).isInstanceOf(ForgedMessageException.class);
+        assertThatThrownBy(() -> server.open(Wired.request(ofOld))).is(Wired.ofKind(Kind.FORGED));
+        assertThatThrownBy(() -> open(server, old)).is(Wired.ofKind(Kind.FORGED));
         server.open(Wired.request(ofNew));
         assertThat(server.proven()).isEqualTo(1);
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.wire.WireException.Kind;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.LongStream;
@@ -104,7 +105,7 @@ class SnapshotCodecTest {
         byte[] authentic = Wired.tagged(MessageKind.OFFERED, edited);
 
         assertThatThrownBy(() -> Wired.read(question().answer(), List.of(authentic)))
-                .isExactlyInstanceOf(MalformedMessageException.class);
+                .is(Wired.ofKind(Kind.MALFORMED));
     }
 
     @Test
@@ -123,7 +124,6 @@ class SnapshotCodecTest {
     void offersAnswerNoOtherRequest() {
         byte[] offers = Wired.copy(sealer().offered(MOST));
         AnswerReader ofBytes = Wired.reader(1, Wired.TWO_FILES);
-        assertThatThrownBy(() -> Wired.read(ofBytes, List.of(offers)))
-                .isExactlyInstanceOf(MalformedMessageException.class);
+        assertThatThrownBy(() -> Wired.read(ofBytes, List.of(offers))).is(Wired.ofKind(Kind.MALFORMED));
     }
 }

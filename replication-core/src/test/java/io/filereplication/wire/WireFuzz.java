@@ -21,6 +21,7 @@ import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.wire.WireException.Kind;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -92,7 +93,8 @@ public final class WireFuzz {
         List<RequestedItem> items;
         try {
             items = RequestCodec.read(count, body);
-        } catch (MalformedMessageException e) {
+        } catch (WireException e) {
+            assertThat(e.kind()).isEqualTo(Kind.MALFORMED);
             return;
         }
         assertThat(items).hasSize(count);
@@ -115,7 +117,8 @@ public final class WireFuzz {
         ByteBuffer body = ByteBuffer.wrap(input);
         try {
             assertThat(SnapshotCodec.write(SnapshotCodec.read(0, body))).isEqualTo(body);
-        } catch (MalformedMessageException expected) {
+        } catch (WireException expected) {
+            assertThat(expected.kind()).isEqualTo(Kind.MALFORMED);
             assertThat(expected.getMessage()).isNotEmpty();
         }
         byte[] header = Arrays.copyOf(Wired.copy(Wired.sealer(1).offered(List.of())), Protocol.ANSWER_HEADER_BYTES);

@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
+import io.filereplication.wire.KeySchedule.Ends;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -13,6 +14,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import org.assertj.core.api.Condition;
 
 /** Two nodes that exchange messages by hand, for tests of the protocol. */
 final class Wired {
@@ -146,5 +148,11 @@ final class Wired {
             }
         }
         return read;
+    }
+
+    /** Matches a {@link WireException} of this kind. */
+    static Condition<Throwable> ofKind(WireException.Kind kind) {
+        return new Condition<>(
+                e -> e instanceof WireException failure && failure.kind() == kind, "of the kind %s", kind);
     }
 }

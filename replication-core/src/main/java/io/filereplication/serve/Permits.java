@@ -6,26 +6,26 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** A limited number of permits, in total and per peer. Thread-safe and non-blocking. */
-final class Places {
+final class Permits {
     private final int max;
     private final int maxPerPeer;
     private final Map<NodeId, Integer> byPeer = new HashMap<>();
     private int taken;
 
-    Places(int max, int maxPerPeer) {
+    Permits(int max, int maxPerPeer) {
         this.max = max;
         this.maxPerPeer = maxPerPeer;
     }
 
     /** Returns a permit for {@code peer}, or null if none is free. The caller must close it. */
-    synchronized @Nullable Place enter(NodeId peer) {
+    synchronized @Nullable Permit enter(NodeId peer) {
         int ofPeer = byPeer.getOrDefault(peer, 0);
         if (taken >= max || ofPeer >= maxPerPeer) {
             return null;
         }
         taken++;
         byPeer.put(peer, ofPeer + 1);
-        return new Place(peer);
+        return new Permit(peer);
     }
 
     synchronized int taken() {
@@ -37,11 +37,11 @@ final class Places {
         byPeer.computeIfPresent(peer, (key, count) -> count == 1 ? null : count - 1);
     }
 
-    /** One permit. Closing it returns the permit; closing it again has no effect. */
-    final class Place implements AutoCloseable {
+    /** One permit. Closing it returns the permit. Close it once. */
+    final class Permit implements AutoCloseable {
         private final NodeId peer;
 
-        private Place(NodeId peer) {
+        private Permit(NodeId peer) {
             this.peer = peer;
         }
 

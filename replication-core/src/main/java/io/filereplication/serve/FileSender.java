@@ -1,0 +1,203 @@
+package io.filereplication.serve;
+
+import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.OpenFile;
+import io.filereplication.PrefixDigests;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
+import io.filereplication.store.FileSource;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.Scheduler;
+import io.filereplication.wire.Protocol;
+import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.RequestedItem;
+import io.filereplication.wire.WantedRange;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Sends or refuses each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit. */
+final class FileSender {
+    private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);
+    private static final int MAX_REPORTED = 1_024;
+    private static final long QUIET_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    private final FileSource files;
+    private final Predicate<WantedRange> isHashedSoon;
+    private final NodeLog log;
+    private final Scheduler scheduler;
+    private final BandwidthLimits<NodeId> outgoing;
+    private final ServeCounters counters;
+    /** The copies that peers reported as bad during the last minute, with the time of the first report. */
+    private final Map<Copy, Long> reported = new HashMap<>();
+
+    /**
+     * Creates a sender of {@code files}.
+     *
+     * @param isHashedSoon queues a file for hashing that must be hashed before it can be sent. Returns false if this node does not need
+     *     the file
+     */
+    FileSender(
+            FileSource files,
+            Predicate<WantedRange> isHashedSoon,
+            ServeCapacity capacity,
+            ServeCounters counters,
+            NodeLog log) {
+        this.files = files;
+        this.isHashedSoon = isHashedSoon;
+        this.log = log;
+        this.scheduler = capacity.scheduler;
+        this.outgoing = capacity.outgoing;
+        this.counters = counters;
+    }
+
+    private record Copy(FilePath path, Sha256 sha256) {}
+
+    /** Answers the items in order, on the calling thread. */
+    void send(NodeId peer, List<RequestedItem> items, AnswerWriter answer) throws IOException {
+        for (int i = 0; i < items.size(); i++) {
+            RequestedItem item = items.get(i);
+            RefusalCode refusal = item instanceof RequestedItem.Unacceptable unacceptable
+                    ? unacceptable.code()
+                    : sendItem(peer, i, (WantedRange) item, answer);
+            if (refusal != null) {
+                counters.refused(peer, refusal);
+                answer.refusal(i, refusal);
+            }
+        }
+        answer.trailer();
+    }
+
+    /** Returns the reason why the item is refused, or null if it was answered. */
+    private @Nullable RefusalCode sendItem(NodeId peer, int item, WantedRange wanted, AnswerWriter answer)
+            throws IOException {
+        if (wanted.badCopy()) {
+            if (isNewReport(wanted)) {
+                doubt(wanted, "a peer received bytes that do not match the checksum");
+            }
+            answer.acknowledgement(item, 0, 0, Sha256.OF_EMPTY);
+            return null;
+        }
+        LocalFiles.Opening opening;
+        try {
+            opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.INTERRUPTED) {
+                // This thread is being stopped. BUSY makes the peer ask again.
+                return RefusalCode.BUSY;
+            }
+            log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), e.toString());
+            return RefusalCode.FILE_NOT_HERE;
+        }
+        if (opening instanceof LocalFiles.Opening.Opened opened) {
+            try (OpenFile file = opened.file()) {
+                return isAllowed(wanted) ? sendRange(peer, item, wanted, file, answer) : RefusalCode.BAD_OFFSET;
+            }
+        }
+        boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
+        return willBeHashed ? RefusalCode.BUSY : RefusalCode.FILE_NOT_HERE;
+    }
+
+    private @Nullable RefusalCode sendRange(
+            NodeId peer, int item, WantedRange wanted, OpenFile file, AnswerWriter answer) throws IOException {
+        answer.acknowledgement(
+                item, wanted.offset(), wanted.length(), file.digests().upTo(wanted.offset()));
+        for (long at = wanted.offset(); at < wanted.end(); ) {
+            int length = (int) Math.min(Protocol.CHUNK_BYTES, wanted.end() - at);
+            ByteBuffer data = answer.frameData(length);
+            if (!readFully(peer, wanted, file, data, at)) {
+                return RefusalCode.FILE_NOT_HERE;
+            }
+            awaitBandwidth(peer, length);
+            answer.frame(item, at, length, file.digests().upTo(at + length));
+            counters.sent(peer, length);
+            at += length;
+        }
+        counters.file(peer);
+        return null;
+    }
+
+    /** Fills {@code data} with the file's bytes from {@code at}. Returns false if the file is shorter than expected or cannot be read. */
+    private boolean readFully(NodeId peer, WantedRange wanted, OpenFile file, ByteBuffer data, long at)
+            throws InterruptedIOException {
+        try {
+            long position = at;
+            while (data.hasRemaining()) {
+                int read = file.read(data, position);
+                if (read <= 0) {
+                    doubt(wanted, "the file ends early, at byte " + position);
+                    return false;
+                }
+                position += read;
+            }
+            return true;
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.INTERRUPTED) {
+                // This thread is being stopped. The file itself may be fine.
+                throw interrupted("reading " + wanted.path(), e);
+            }
+            doubt(wanted, "reading the file for " + peer + " failed: " + e);
+            return false;
+        }
+    }
+
+    private void awaitBandwidth(NodeId peer, int length) throws IOException {
+        try {
+            for (long wait = outgoing.take(peer, length); wait > 0; wait = outgoing.take(peer, length)) {
+                scheduler.sleep(Duration.ofNanos(wait));
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw interrupted("waiting for bandwidth", e);
+        }
+    }
+
+    private static InterruptedIOException interrupted(String what, Exception cause) {
+        InterruptedIOException interrupted = new InterruptedIOException("Interrupted while " + what);
+        interrupted.initCause(cause);
+        return interrupted;
+    }
+
+    /** Accepts one report per copy and minute, because one verification answers all peers. */
+    private synchronized boolean isNewReport(WantedRange bad) {
+        long now = scheduler.nanoTime();
+        reported.values().removeIf(at -> now - at >= QUIET_NANOS);
+        return reported.size() < MAX_REPORTED && reported.putIfAbsent(new Copy(bad.path(), bad.sha256()), now) == null;
+    }
+
+    /** A range must begin and end where a prefix digest exists: at a chunk boundary or at the end of the file. */
+    private static boolean isAllowed(WantedRange wanted) {
+        long size = wanted.sizeBytes();
+        return wanted.offset() <= size
+                && wanted.length() <= size - wanted.offset()
+                && isBoundary(wanted.offset(), size)
+                && isBoundary(wanted.end(), size);
+    }
+
+    private static boolean isBoundary(long offset, long size) {
+        return offset >= 0 && (offset % PrefixDigests.CHUNK_BYTES == 0 || offset == size);
+    }
+
+    /** Stops serving this copy until it has been hashed again, and queues it for hashing. */
+    private void doubt(WantedRange wanted, String why) {
+        log.failure(LOG, "{} will be verified again: {}", wanted.path(), why);
+        try {
+            files.doubt(wanted.path(), wanted.sha256());
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot mark {} for verification: {}", wanted.path(), e.toString());
+        }
+        var unused = isHashedSoon.test(wanted);
+    }
+}
