@@ -29,13 +29,11 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.LifeCycle;
@@ -65,10 +63,7 @@ public final class FileReplicationNode implements AutoCloseable {
     private final ReplicatedGroup replicated;
 
     private final RaftServer server;
-    /** Null if no other members are listed, as for a node that joins, and for a listener. */
-    private final @Nullable FirstStart firstStart;
-    /** Null unless the node asks the members of a group to add it. */
-    private final @Nullable Joining joining;
+    private final Entrance entrance;
     /** Lock that is held while the node starts or closes. */
     private final Object transition = new Object();
 
@@ -87,8 +82,7 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftGroupId group,
             FileReplicationPlugin plugin,
             RaftServer server,
-            @Nullable FirstStart firstStart,
-            @Nullable Joining joining) {
+            Entrance entrance) {
         this.self = self;
         this.listening = listening;
         this.addresses = addresses;
@@ -96,8 +90,7 @@ public final class FileReplicationNode implements AutoCloseable {
         this.plugin = plugin;
         this.replicated = plugin.group(group);
         this.server = server;
-        this.firstStart = firstStart;
-        this.joining = joining;
+        this.entrance = entrance;
     }
 
     public static Builder newBuilder() {
@@ -133,13 +126,7 @@ public final class FileReplicationNode implements AutoCloseable {
             server.getServerRpc().addRaftPeers(addresses);
             startServer();
             plugin.start(server);
-            if (firstStart != null) {
-                firstStart.begin(server.getDivision(group));
-            }
-            if (joining != null) {
-                RaftLog log = server.getDivision(group).getRaftLog();
-                joining.begin(log.getNextIndex() == 0 && log.getSnapshotIndex() < 0);
-            }
+            entrance.begin(server);
             life = Life.STARTED;
             LOG.info(
                     "{}: replicates files; listens at {} for Raft and at {} for files",
@@ -181,7 +168,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        return replicated.parts().refusal();
+        return entrance.refusal();
     }
 
     /** Everything about the group of this node: files, readiness, statistics, pausing. */
@@ -483,37 +470,14 @@ public final class FileReplicationNode implements AutoCloseable {
                         .setStateMachineRegistry(plugin.registry())
                         .setOption(RaftStorage.StartupOption.RECOVER)
                         .build();
-                GroupReplication parts = plugin.group(members.getGroupId()).parts();
-                parts.admitsNodes();
-                if (members.getPeers().isEmpty()) {
-                    parts.beginsOutside();
-                }
-                // A listener has no vote, so it cannot begin a group. It must be listed before the group has it.
-                RaftPeer listed = members.getPeer(self.getId());
-                boolean isListener = listed != null && listed.getStartupRole() == RaftPeerRole.LISTENER;
-                List<NodeId> first = others(self, members.getPeers());
-                List<NodeId> asked = joins && members.getPeers().isEmpty() ? others(self, known) : List.of();
-                return new FileReplicationNode(
-                        self,
-                        listening,
-                        known,
-                        members.getGroupId(),
-                        plugin,
-                        server,
-                        first.isEmpty() || isListener ? null : parts.firstStart(first, joins, patience),
-                        asked.isEmpty() ? null : parts.joining(self, asked, raft.resolve("joining")));
+                GroupParts parts = plugin.group(members.getGroupId()).parts();
+                Entrance entrance = new Entrance(parts, self, members, known, joins, patience, raft.resolve("joining"));
+                return new FileReplicationNode(self, listening, known, members.getGroupId(), plugin, server, entrance);
             } finally {
                 if (server == null) {
                     plugin.close();
                 }
             }
-        }
-
-        private static List<NodeId> others(RaftPeer self, Collection<RaftPeer> peers) {
-            return peers.stream()
-                    .filter(peer -> !peer.getId().equals(self.getId()))
-                    .map(peer -> NodeId.of(peer.getId().toString()))
-                    .toList();
         }
 
         private static FileReplicationPlugin build(FileReplicationPlugin.Builder builder) throws IOException {

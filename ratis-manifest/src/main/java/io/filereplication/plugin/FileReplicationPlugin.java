@@ -55,15 +55,15 @@ import org.slf4j.LoggerFactory;
 public final class FileReplicationPlugin implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(FileReplicationPlugin.class);
 
-    private final ReplicatedGroups groups;
-    private final NodeLimits limits;
+    private final GroupTable groups;
+    private final SharedParts shared;
     private final Parameters parameters;
     private final @Nullable SnapshotShipping shipping;
 
     private FileReplicationPlugin(
-            ReplicatedGroups groups, NodeLimits limits, Parameters parameters, @Nullable SnapshotShipping shipping) {
+            GroupTable groups, SharedParts shared, Parameters parameters, @Nullable SnapshotShipping shipping) {
         this.groups = groups;
-        this.limits = limits;
+        this.shared = shared;
         this.parameters = parameters;
         this.shipping = shipping;
     }
@@ -82,22 +82,20 @@ public final class FileReplicationPlugin implements AutoCloseable {
      */
     public StateMachine.Registry registry(StateMachine.Registry others) {
         return group -> {
-            GroupReplication replication = groups.find(group);
-            StateMachine own = replication != null && replication.hasStateMachine()
-                    ? replication.stateMachine()
-                    : others.apply(group);
-            return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), replication);
+            GroupParts parts = groups.find(group);
+            StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
+            return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
         };
     }
 
-    private StateMachine shipped(RaftGroupId group, StateMachine own, @Nullable GroupReplication replication) {
+    private StateMachine shipped(RaftGroupId group, StateMachine own, @Nullable GroupParts parts) {
         if (shipping == null) {
             return own;
         }
         StateMachine shipped = shipping.ship(group, own);
         SnapshotShipping.State state = shipping.state(group);
-        if (replication != null && state != null) {
-            replication.shipsSnapshots(state);
+        if (parts != null && state != null) {
+            parts.shipsSnapshots(state);
         }
         return shipped;
     }
@@ -184,16 +182,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
 
     /** Returns everything about one group. Throws {@link IllegalArgumentException} if this plugin does not have the group. */
     public ReplicatedGroup group(RaftGroupId group) {
-        GroupReplication replication = groups.find(group);
-        if (replication == null) {
+        GroupParts parts = groups.find(group);
+        if (parts == null) {
             throw new IllegalArgumentException("Group " + group + " was not added to the plugin");
         }
-        return replication.handle();
+        return parts.handle();
     }
 
     /** The resources that serving uses now, over all groups. */
     public ServeCapacity.Usage serveUsage() {
-        return limits.capacity().usage();
+        return shared.capacity().usage();
     }
 
     /**
@@ -205,12 +203,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @throws IllegalArgumentException if a limit is not positive
      */
     public void limitIncoming(OptionalLong all, OptionalLong eachPeer) {
-        limits.incoming().limit(all, eachPeer);
+        shared.incoming().limit(all, eachPeer);
     }
 
     /** Like {@link #limitIncoming}, for the file bytes that this node sends. */
     public void limitOutgoing(OptionalLong all, OptionalLong eachPeer) {
-        limits.outgoing().limit(all, eachPeer);
+        shared.outgoing().limit(all, eachPeer);
     }
 
     /**
@@ -227,7 +225,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      */
     @Deprecated
     public BandwidthLimits<NodeId> incoming() {
-        return limits.incoming();
+        return shared.incoming();
     }
 
     /**
@@ -237,19 +235,19 @@ public final class FileReplicationPlugin implements AutoCloseable {
      */
     @Deprecated
     public BandwidthLimits<NodeId> outgoing() {
-        return limits.outgoing();
+        return shared.outgoing();
     }
 
     /** The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node when the new ids appear here. */
     public List<String> secretIds() {
-        return limits.secrets().ids();
+        return shared.secrets().ids();
     }
 
     /** Stops serving and pulling, and closes the storage. Partly fetched files stay for the next start. Idempotent. */
     @Override
     public void close() {
         groups.close();
-        limits.close();
+        shared.close();
     }
 
     /** Collects and checks settings. Not thread-safe. */
@@ -339,7 +337,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             NodeId self = given("the server's id: setServerId", serverId);
             RaftProperties same = given("the server's properties: setProperties", properties);
             Parameters installedIn = given("the server's parameters: setParameters", parameters);
-            ClusterSecrets shared = given("a secret: setSecrets(ClusterSecrets.fromFile(...))", secrets)
+            ClusterSecrets ofNode = given("a secret: setSecrets(ClusterSecrets.fromFile(...))", secrets)
                     .forNode(self);
             NodeChecks.dataStream(same);
             NodeChecks.confirmedEntries(same);
@@ -366,16 +364,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
             TlsFiles.check(installedIn, line -> LOG.warn("{}: {}", self, line));
             ReplicationSettings numbers =
                     new ReplicationSettings(self, ofServer, line -> LOG.info("{}: {}", self, line));
-            NodeLimits limits = new NodeLimits(self, numbers, shared);
+            SharedParts shared = new SharedParts(self, ofNode, clusterName, ofServer, installedIn, numbers);
             DataStreamServing serving = new DataStreamServing(
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn),
-                    limits.capacity(),
-                    limits.answering());
-            GroupReplication.Environment node =
-                    new GroupReplication.Environment(self, shared, clusterName, ofServer, installedIn, numbers, limits);
-            ReplicatedGroups opened = new ReplicatedGroups(node, serving);
+                    shared.capacity(),
+                    shared.answering());
+            GroupTable opened = new GroupTable(shared, serving);
             SnapshotShipping shipping = shipsSnapshots
-                    ? new SnapshotShipping(node, serving, opened::serverKnown, group -> opened.find(group) != null)
+                    ? new SnapshotShipping(shared, serving, opened::serverKnown, group -> opened.find(group) != null)
                     : null;
             boolean whole = false;
             try {
@@ -388,17 +384,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn), interceptors(opened, shipping)));
                 whole = true;
-                return new FileReplicationPlugin(opened, limits, installedIn, shipping);
+                return new FileReplicationPlugin(opened, shared, installedIn, shipping);
             } finally {
                 if (!whole) {
                     opened.close();
-                    limits.close();
+                    shared.close();
                 }
             }
         }
 
-        private static List<ServerInterceptor> interceptors(
-                ReplicatedGroups groups, @Nullable SnapshotShipping shipping) {
+        private static List<ServerInterceptor> interceptors(GroupTable groups, @Nullable SnapshotShipping shipping) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             interceptors.add(new AppendEntriesFix(groups::server));
             interceptors.add(new InstalledSnapshotFix(groups::server));

@@ -47,13 +47,13 @@ final class RatisGroup implements MemberChange.Group {
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
     private final RaftGroupId id;
-    private final GroupReplication here;
+    private final GroupParts here;
     private final RaftProperties properties;
     private final Parameters parameters;
     /** Made for the first request, and kept for the next ones, because it learns who leads. */
     private @Nullable RaftClient client;
 
-    RatisGroup(RaftGroupId id, GroupReplication here, RaftProperties properties, Parameters parameters) {
+    RatisGroup(RaftGroupId id, GroupParts here, RaftProperties properties, Parameters parameters) {
         this.id = id;
         this.here = here;
         this.properties = new RaftProperties(properties);

@@ -44,10 +44,10 @@ public final class ReplicatedGroup {
     private static final Duration POLL = Duration.ofMillis(20);
 
     private final RaftGroupId id;
-    private final GroupReplication parts;
+    private final GroupParts parts;
     private final Scheduler time;
 
-    ReplicatedGroup(RaftGroupId id, GroupReplication parts, Scheduler time) {
+    ReplicatedGroup(RaftGroupId id, GroupParts parts, Scheduler time) {
         this.id = id;
         this.parts = parts;
         this.time = time;
@@ -81,14 +81,14 @@ public final class ReplicatedGroup {
      * holds the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        parts.logFailed(cause);
+        parts.raft().logFailed(cause);
     }
 
     Scheduler time() {
         return time;
     }
 
-    GroupReplication parts() {
+    GroupParts parts() {
         return parts;
     }
 
@@ -277,7 +277,7 @@ public final class ReplicatedGroup {
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Empty if Ratis works. */
     public Optional<RaftHealth.Problem> raftProblem() {
-        return parts.raftProblem();
+        return parts.raft().problem();
     }
 
     /**

@@ -42,7 +42,7 @@ final class SnapshotShipping {
     /** Threads for one group: the download, and the hashing of new snapshots. */
     private static final int WORKERS = SnapshotDownload.WORKERS + 1;
 
-    private final GroupReplication.Environment node;
+    private final SharedParts node;
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
     private final Predicate<RaftGroupId> hasFiles;
@@ -55,7 +55,7 @@ final class SnapshotShipping {
      * @param hasFiles tells if files are replicated in a group. Its other metrics then include those of snapshots
      */
     SnapshotShipping(
-            GroupReplication.Environment node,
+            SharedParts node,
             DataStreamServing serving,
             Consumer<RaftServer> onServer,
             Predicate<RaftGroupId> hasFiles) {
@@ -147,16 +147,16 @@ final class SnapshotShipping {
             NodeId self = node.self();
             String name = self + "-" + group + "-snapshots";
             GroupId id = new GroupId(group.getUuid());
-            Parts parts = new Parts(name);
+            Closer closer = new Closer(name);
             boolean whole = false;
             try {
-                ThreadScheduler scheduler = parts.add(new ThreadScheduler(name, WORKERS));
+                ThreadScheduler scheduler = closer.add(new ThreadScheduler(name, WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
                 SnapshotMembers members = new SnapshotMembers(self, group, server);
                 SecureRandom random = new SecureRandom();
                 Credentials credentials = new Credentials(node.secrets(), node.clusterName(), id, self).ofSnapshots();
-                SnapshotStore store = parts.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
-                AuthenticatedFetcher fetcher = parts.add(new AuthenticatedFetcher(
+                SnapshotStore store = closer.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
+                AuthenticatedFetcher fetcher = closer.add(new AuthenticatedFetcher(
                         credentials,
                         new DataStreamTransport(
                                 name,
@@ -165,31 +165,31 @@ final class SnapshotShipping {
                                 node.properties(),
                                 node.parameters()),
                         FetchConfig.defaults(),
-                        node.limits().incoming(),
+                        node.incoming(),
                         new PeerHealth(scheduler),
                         scheduler,
                         random));
                 SnapshotDownload receiving =
                         new SnapshotDownload(store, fetcher, fetcher, members::others, downloaded, scheduler, log);
-                FileServer sending = parts.add(FileServer.ofSnapshots(
-                        credentials, store, members, node.limits().capacity(), random));
+                FileServer sending =
+                        closer.add(FileServer.ofSnapshots(credentials, store, members, node.capacity(), random));
                 serving.add(id.ofSnapshots(), sending);
-                parts.add(() -> serving.remove(id.ofSnapshots()));
-                parts.add(() -> groups.remove(group, this));
+                closer.add(() -> serving.remove(id.ofSnapshots()));
+                closer.add(() -> groups.remove(group, this));
                 download = receiving;
                 files = sending;
                 if (!hasFiles.test(group)) {
-                    parts.add(new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
+                    closer.add(new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
                 }
                 // Closed first, so that no task meets a closed store.
-                parts.add(scheduler);
+                closer.add(scheduler);
                 whole = true;
-                return new SnapshotParts(store, receiving, scheduler, log, members::named, parts::close);
+                return new SnapshotParts(store, receiving, scheduler, log, members::named, closer::close);
             } catch (StorageException e) {
                 throw new IOException("Cannot ship snapshots of group " + group + ": " + e.getMessage(), e);
             } finally {
                 if (!whole) {
-                    parts.close();
+                    closer.close();
                 }
             }
         }

@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.ManifestView;
@@ -23,11 +24,13 @@ import io.filereplication.testing.FreePorts;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.nio.channels.WritableByteChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -95,9 +98,9 @@ class ServingThreadsTest {
         manifest.register(entry);
         files.put(entry, content);
         files.onRead((path, position) -> see(reading));
-        try (NodeLimits limits = limits(new RaftProperties());
-                FileServer fileServer = fileServer(limits);
-                RaftServer server = server(limits, fileServer);
+        try (SharedParts shared = shared(new RaftProperties());
+                FileServer fileServer = fileServer(shared);
+                RaftServer server = server(shared, fileServer);
                 AuthenticatedFetcher fetcher = fetcher(CLIENT)) {
             server.start();
             fetch(fetcher, entry, content);
@@ -107,6 +110,36 @@ class ServingThreadsTest {
         for (Set<String> work : List.of(lookingUp, reading, sending)) {
             assertThat(work).isNotEmpty().allMatch(name -> name.contains("n2-answer-"));
         }
+    }
+
+    @Test
+    void anIdleNodeFollowsItsSecretsFileWithOneThread(@TempDir Path temporary) throws Exception {
+        Path file = Files.createTempFile(temporary, "secrets", "");
+        Files.writeString(file, "k:" + "ab".repeat(32));
+        NodeId idle = NodeId.of("idle");
+        RaftProperties properties = new RaftProperties();
+        try (SharedParts shared = new SharedParts(
+                idle,
+                ClusterSecrets.fromFile(file),
+                "",
+                properties,
+                new Parameters(),
+                new ReplicationSettings(idle, properties, line -> {}))) {
+            for (String id : List.of("second", "third")) {
+                Files.writeString(file, id + ":" + "ab".repeat(32));
+                await().atMost(30, TimeUnit.SECONDS)
+                        .until(() -> shared.secrets().ids().equals(List.of(id)));
+            }
+            assertThat(threadsOf(idle)).containsExactly("idle-secrets-worker-1");
+        }
+        assertThat(threadsOf(idle)).isEmpty();
+    }
+
+    private static List<String> threadsOf(NodeId node) {
+        return Thread.getAllStackTraces().keySet().stream()
+                .map(Thread::getName)
+                .filter(name -> name.startsWith(node + "-"))
+                .toList();
     }
 
     /** Ratis has 32 threads for answers, and the application's properties decide on their number. */
@@ -126,9 +159,9 @@ class ServingThreadsTest {
             awaitUninterruptibly(allAreRead);
         });
         ExecutorService callers = Executors.newFixedThreadPool(fetches);
-        try (NodeLimits limits = limits(properties);
-                FileServer fileServer = fileServer(limits);
-                RaftServer server = server(limits, fileServer);
+        try (SharedParts shared = shared(properties);
+                FileServer fileServer = fileServer(shared);
+                RaftServer server = server(shared, fileServer);
                 AuthenticatedFetcher one = fetcher(CLIENT);
                 AuthenticatedFetcher other = fetcher(OTHER_CLIENT)) {
             server.start();
@@ -163,12 +196,18 @@ class ServingThreadsTest {
         }
     }
 
-    /** The limits that the plugin creates for a server. */
-    private static NodeLimits limits(RaftProperties properties) {
-        return new NodeLimits(SERVER, new ReplicationSettings(SERVER, properties, line -> {}), ServingNode.secrets());
+    /** The shared that the plugin creates for a server. */
+    private static SharedParts shared(RaftProperties properties) {
+        return new SharedParts(
+                SERVER,
+                ServingNode.secrets(),
+                "",
+                properties,
+                new Parameters(),
+                new ReplicationSettings(SERVER, properties, line -> {}));
     }
 
-    private FileServer fileServer(NodeLimits limits) {
+    private FileServer fileServer(SharedParts shared) {
         return new FileServer(
                 ServingNode.credentials(SERVER),
                 seen(ManifestView.class, manifest),
@@ -176,7 +215,7 @@ class ServingThreadsTest {
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
                 (asker, toHold) -> List.of(),
-                limits.capacity(),
+                shared.capacity(),
                 new Random(1));
     }
 
@@ -208,8 +247,8 @@ class ServingThreadsTest {
                 new Random(client.hashCode()));
     }
 
-    private RaftServer server(NodeLimits limits, FileServer fileServer) throws IOException {
-        DataStreamServing serving = new DataStreamServing(null, limits.capacity(), limits.answering());
+    private RaftServer server(SharedParts shared, FileServer fileServer) throws IOException {
+        DataStreamServing serving = new DataStreamServing(null, shared.capacity(), shared.answering());
         serving.add(ServingNode.GROUP, fileServer);
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);

@@ -26,10 +26,10 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Storage is opened and closed without the lock. The id and the storage root of a group are reserved before its
  * storage is opened, and released after it is closed.
  */
-final class ReplicatedGroups {
-    private static final Logger LOG = LoggerFactory.getLogger(ReplicatedGroups.class);
+final class GroupTable {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
 
-    private final GroupReplication.Environment environment;
+    private final SharedParts shared;
     private final DataStreamServing serving;
 
     /** The reserved ids with their storage roots. */
@@ -38,14 +38,14 @@ final class ReplicatedGroups {
     /** Groups that had a Raft directory when they were added. They must start again, also with settings that new groups are refused. */
     private final Set<RaftGroupId> older = new HashSet<>();
 
-    private final Map<RaftGroupId, GroupReplication> open = new HashMap<>();
+    private final Map<RaftGroupId, GroupParts> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
     private @Nullable Running running;
     private @Nullable RaftServer known;
     private boolean closed;
 
-    ReplicatedGroups(GroupReplication.Environment environment, DataStreamServing serving) {
-        this.environment = environment;
+    GroupTable(SharedParts shared, DataStreamServing serving) {
+        this.shared = shared;
         this.serving = serving;
     }
 
@@ -60,14 +60,14 @@ final class ReplicatedGroups {
     void add(GroupSettings settings) throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
-        for (Path raftDirectory : NodeChecks.raftDirectories(environment.properties())) {
+        for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties())) {
             NodeChecks.apart(root, raftDirectory);
         }
         awaitClosed(id);
         take(id, root, hasRaftDirectory(id));
-        GroupReplication opened = null;
+        GroupParts opened = null;
         try {
-            opened = GroupReplication.open(environment, settings, serving, () -> {
+            opened = GroupParts.open(shared, settings, serving, () -> {
                 var unused = closeLater(id);
             });
         } finally {
@@ -121,7 +121,7 @@ final class ReplicatedGroups {
     }
 
     private boolean hasRaftDirectory(RaftGroupId id) {
-        return NodeChecks.raftDirectories(environment.properties()).stream()
+        return NodeChecks.raftDirectories(shared.properties()).stream()
                 .anyMatch(directory ->
                         Files.isDirectory(directory.resolve(id.getUuid().toString())));
     }
@@ -134,18 +134,18 @@ final class ReplicatedGroups {
         taken.remove(id);
     }
 
-    synchronized @Nullable GroupReplication find(RaftGroupId id) {
+    synchronized @Nullable GroupParts find(RaftGroupId id) {
         return open.get(id);
     }
 
     synchronized List<GroupMetrics> metrics() {
-        return open.values().stream().map(GroupReplication::metrics).toList();
+        return open.values().stream().map(GroupParts::metrics).toList();
     }
 
     /** The histories of the group's members; null for another group. */
     @Nullable
     Histories histories(RaftGroupId id) {
-        GroupReplication group = find(id);
+        GroupParts group = find(id);
         return group == null ? null : group.histories();
     }
 
@@ -192,7 +192,7 @@ final class ReplicatedGroups {
      * @throws IllegalStateException after {@link #close()}, or if another server was started before
      */
     boolean serverStarted(RaftServer server, boolean isExposed) {
-        List<GroupReplication> all;
+        List<GroupParts> all;
         synchronized (this) {
             if (closed) {
                 throw new IllegalStateException("The plugin is closed and cannot be started again: build another one");
@@ -228,7 +228,7 @@ final class ReplicatedGroups {
 
     /** Stops serving now, and closes the rest on a new thread. Ratis's threads call this method and must not wait. */
     private CompletableFuture<Void> closeLater(RaftGroupId id) {
-        GroupReplication group;
+        GroupParts group;
         CompletableFuture<Void> done;
         synchronized (this) {
             group = open.remove(id);
@@ -239,13 +239,13 @@ final class ReplicatedGroups {
             closing.put(id, done);
         }
         group.stopServing();
-        Thread closer = new Thread(() -> close(id, group, done), environment.self() + "-" + id + "-close");
+        Thread closer = new Thread(() -> close(id, group, done), shared.self() + "-" + id + "-close");
         closer.setDaemon(true);
         closer.start();
         return done;
     }
 
-    private void close(RaftGroupId id, GroupReplication group, CompletableFuture<Void> done) {
+    private void close(RaftGroupId id, GroupParts group, CompletableFuture<Void> done) {
         try {
             group.close();
         } finally {

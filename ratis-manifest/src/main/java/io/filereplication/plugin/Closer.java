@@ -5,15 +5,15 @@ import java.util.Deque;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Parts that depend on one another. They are closed in the reverse order of their creation. Not thread-safe. */
-final class Parts implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(Parts.class);
+/** Closes parts that depend on one another, in the reverse order of their creation. Not thread-safe. */
+final class Closer implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(Closer.class);
 
     private final String owner;
     private final Deque<AutoCloseable> parts = new ArrayDeque<>();
 
     /** {@code owner} is the prefix of log lines about parts that fail to close. */
-    Parts(String owner) {
+    Closer(String owner) {
         this.owner = owner;
     }
 

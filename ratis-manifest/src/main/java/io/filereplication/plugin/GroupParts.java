@@ -33,7 +33,6 @@ import io.filereplication.serve.FileServer;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.Members;
 import io.filereplication.status.RaftHealth;
-import io.filereplication.status.StatusMessages;
 import io.filereplication.store.LocalDisk;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
@@ -42,12 +41,10 @@ import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.ThreadScheduler;
-import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.InstantSource;
@@ -59,13 +56,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import org.apache.ratis.conf.Parameters;
-import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -82,8 +77,8 @@ import org.slf4j.LoggerFactory;
  * <p>This object exists before its server: the server asks for the state machine while it is built, and applies log entries while
  * it starts. The parts that need the server begin later, see {@link #serverStarted}.
  */
-final class GroupReplication implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(GroupReplication.class);
+final class GroupParts implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupParts.class);
     /** One worker sends log entries. The others complete the writer's futures and close clients. None of them waits for room in the queue. */
     private static final int WRITER_WORKERS = 3;
 
@@ -95,12 +90,10 @@ final class GroupReplication implements AutoCloseable {
     private static final Duration RAFT_LOOK = Duration.ofSeconds(1);
     private static final Duration DISK_LOOK = Duration.ofSeconds(10);
 
-    private static final Duration JOIN_ANSWER_LIMIT = Duration.ofSeconds(5);
-
-    private final Environment node;
+    private final SharedParts node;
     private final GroupSettings settings;
     private final AtomicReference<@Nullable RaftServer> server = new AtomicReference<>();
-    private final Parts parts;
+    private final Closer closer;
     private final ThreadScheduler pullScheduler;
     private final ThreadScheduler clientScheduler;
     private final RaftHealth raft;
@@ -129,8 +122,7 @@ final class GroupReplication implements AutoCloseable {
     private final ReplicatedGroup handle;
     private volatile CompletableFuture<Optional<String>> admission =
             CompletableFuture.completedFuture(Optional.empty());
-    private volatile @Nullable FirstStart firstStart;
-    private volatile @Nullable Joining joining;
+    private final List<Supplier<Optional<String>>> otherProblems = new CopyOnWriteArrayList<>();
     /** Only {@link #lookAtRaft} uses this field. */
     private volatile List<String> loggedProblems = List.of();
 
@@ -143,25 +135,24 @@ final class GroupReplication implements AutoCloseable {
      *
      * @param onRemoved called on a thread of Ratis when the server has removed the group
      */
-    static GroupReplication open(
-            Environment node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
+    static GroupParts open(SharedParts node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
             throws StorageException {
-        Parts parts = new Parts(node.self() + "@" + settings.group());
-        GroupReplication opened = null;
+        Closer closer = new Closer(node.self() + "@" + settings.group());
+        GroupParts opened = null;
         try {
-            opened = new GroupReplication(parts, node, settings, serving, onRemoved);
+            opened = new GroupParts(closer, node, settings, serving, onRemoved);
             return opened;
         } finally {
             if (opened == null) {
-                parts.close();
+                closer.close();
             }
         }
     }
 
-    private GroupReplication(
-            Parts parts, Environment node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
+    private GroupParts(
+            Closer closer, SharedParts node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
             throws StorageException {
-        this.parts = parts;
+        this.closer = closer;
         this.node = node;
         this.settings = settings;
         this.serving = serving;
@@ -174,26 +165,26 @@ final class GroupReplication implements AutoCloseable {
         members = new RaftMembership(this::server, settings);
         Credentials credentials = new Credentials(node.secrets(), node.clusterName(), group, self);
 
-        ApplicationThreads application = parts.add(new ApplicationThreads(name));
-        pullScheduler = parts.add(new ThreadScheduler(name + "-pull", pull.threads()));
+        ApplicationThreads application = closer.add(new ApplicationThreads(name));
+        pullScheduler = closer.add(new ThreadScheduler(name + "-pull", pull.threads()));
         raft = new RaftHealth(settings.group(), server::get, pullScheduler);
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(group, new Observer()) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
-        LocalFiles local = parts.add(openFiles(node));
+        LocalFiles local = closer.add(openFiles(node));
 
         PeerHealth health = new PeerHealth(pullScheduler);
         FetchConfig fetching = FetchConfig.defaults().withProgressTimeout(pull.progressTimeout());
-        fetcher = parts.add(new AuthenticatedFetcher(
+        fetcher = closer.add(new AuthenticatedFetcher(
                 credentials,
                 new DataStreamTransport(name, settings.group(), members, node.properties(), node.parameters()),
                 fetching,
-                node.limits().incoming(),
+                node.incoming(),
                 health,
                 pullScheduler,
                 random));
-        ThreadScheduler writerScheduler = parts.add(new ThreadScheduler(name + "-writer", WRITER_WORKERS));
-        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> parts.add(new GroupClient(
+        ThreadScheduler writerScheduler = closer.add(new ThreadScheduler(name + "-writer", WRITER_WORKERS));
+        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> closer.add(new GroupClient(
                 self, settings.group(), peers, node.properties(), node.parameters(), writerScheduler::executeSoon));
         log = NodeLog.of(self, group, writerScheduler);
         histories = new Histories(
@@ -207,7 +198,7 @@ final class GroupReplication implements AutoCloseable {
                 client,
                 writerScheduler,
                 node.settings().writer());
-        puller = parts.add(new Puller(
+        puller = closer.add(new Puller(
                 pull,
                 manifest,
                 local,
@@ -223,17 +214,10 @@ final class GroupReplication implements AutoCloseable {
         manifest.addListener(puller);
         handle = new ReplicatedGroup(settings.group(), this, pullScheduler);
 
-        fileServer = parts.add(new FileServer(
-                credentials,
-                manifest,
-                local,
-                members,
-                puller::verifySoon,
-                puller::hold,
-                node.limits().capacity(),
-                random));
+        fileServer = closer.add(new FileServer(
+                credentials, manifest, local, members, puller::verifySoon, puller::hold, node.capacity(), random));
 
-        ThreadScheduler holdScheduler = parts.add(new ThreadScheduler(name + "-hold", HOLD_WORKERS));
+        ThreadScheduler holdScheduler = closer.add(new ThreadScheduler(name + "-hold", HOLD_WORKERS));
         Holders holders = new Holders(
                 self,
                 members,
@@ -243,8 +227,8 @@ final class GroupReplication implements AutoCloseable {
                 holdScheduler,
                 fetching.progressTimeout(),
                 NodeLog.of(self, group, holdScheduler));
-        clientScheduler = parts.add(new ThreadScheduler(name + "-client", LocalNode.WORKERS));
-        files = parts.add(new LocalFileReplication(new LocalNode(
+        clientScheduler = closer.add(new ThreadScheduler(name + "-client", LocalNode.WORKERS));
+        files = closer.add(new LocalFileReplication(new LocalNode(
                 self,
                 manifest,
                 local,
@@ -255,7 +239,7 @@ final class GroupReplication implements AutoCloseable {
                 clientScheduler,
                 application.continuations(),
                 InstantSource.system())));
-        metrics = parts.add(new GroupMetrics(
+        metrics = closer.add(new GroupMetrics(
                 RaftGroupMemberId.valueOf(RaftPeerId.valueOf(self.value()), settings.group()),
                 this::reading,
                 pullScheduler));
@@ -287,7 +271,7 @@ final class GroupReplication implements AutoCloseable {
     }
 
     /** This server's part of the group, or null. */
-    private RaftServer.@Nullable Division division() {
+    RaftServer.@Nullable Division division() {
         RaftServer running = server();
         try {
             return running == null ? null : running.getDivision(settings.group());
@@ -325,14 +309,7 @@ final class GroupReplication implements AutoCloseable {
     private List<String> problemsOfMembers() {
         List<String> problems = new ArrayList<>(histories.problems());
         shipping.download().ifPresent(download -> problems.add("This node " + download));
-        FirstStart first = firstStart;
-        if (first != null) {
-            first.problem().ifPresent(problems::add);
-        }
-        Joining joins = joining;
-        if (joins != null) {
-            joins.problem().ifPresent(problems::add);
-        }
+        otherProblems.forEach(problem -> problem.get().ifPresent(problems::add));
         Set<NodeId> absent = members.listedButNeverMembers(
                 id -> manifest.session(id) != null || histories.isOther(id) || manifest.history() == null);
         if (!absent.isEmpty()) {
@@ -364,7 +341,7 @@ final class GroupReplication implements AutoCloseable {
         puller.close();
     }
 
-    private LocalFiles openFiles(Environment node) throws StorageException {
+    private LocalFiles openFiles(SharedParts node) throws StorageException {
         LocalDisk disk = LocalDisk.open(settings.storageRoot());
         LocalFiles opened = null;
         try {
@@ -413,9 +390,12 @@ final class GroupReplication implements AutoCloseable {
         return status.answer(question);
     }
 
-    /** See {@link ReplicatedGroup#logFailed}. */
-    void logFailed(Throwable cause) {
-        raft.logFailed(cause);
+    RaftHealth raft() {
+        return raft;
+    }
+
+    NodeLog log() {
+        return log;
     }
 
     ReplicatedGroup handle() {
@@ -520,68 +500,28 @@ final class GroupReplication implements AutoCloseable {
         }
     }
 
-    /**
-     * Takes part in nothing until the other listed members have been asked. Call this before the server starts, and
-     * {@link FirstStart#begin} afterwards.
-     */
-    FirstStart firstStart(Collection<NodeId> others, boolean joins, Duration patience) {
-        FirstStart first =
-                new FirstStart(node.self(), others, joins, patience, histories::ask, pullScheduler, log, raft::refused);
-        firstStart = first;
-        admission = first.decision();
-        histories.openAfter(admission);
-        var unused = admission.thenRun(this::beginWhenServed);
-        return first;
+    /** Takes part in nothing until {@code decision} completes without a refusal. Call this before the server starts. */
+    void beginAfter(CompletableFuture<Optional<String>> decision) {
+        admission = decision;
+        histories.openAfter(decision);
+        var unused = decision.thenRun(this::beginWhenServed);
     }
 
-    /** The reason why this node takes part in nothing; empty if it does, or is still asking. */
-    Optional<FileReplicationNode.Refusal> refusal() {
-        FirstStart first = firstStart;
-        return first == null ? Optional.empty() : first.refusal();
+    /** Adds a source of problems for the status and the log. The source must not block. */
+    void alsoReport(Supplier<Optional<String>> problem) {
+        otherProblems.add(problem);
     }
 
-    /** Call this before the server starts, if the node has no list of members. */
-    void beginsOutside() {
-        histories.onlyAddedWhile(() -> {
-            RaftServer.Division here = division();
-            return here != null
-                    && here.getRaftLog().getNextIndex() == 0
-                    && here.getRaftLog().getSnapshotIndex() < 0;
-        });
+    /** Answers nodes that ask to be added to {@code group}. Call this before the server starts. */
+    void admitTo(Admission.Group group) {
+        ThreadScheduler worker = closer.add(new ThreadScheduler(node.self() + "-" + settings.group() + "-members", 1));
+        status.admitBy(new Admission(group, worker, NodeLog.of(node.self(), group(), worker))::ask);
     }
 
-    /** Creates the object that asks {@code listed} to add this node. */
-    Joining joining(RaftPeer self, List<NodeId> listed, Path marker) {
-        ByteString request = StatusMessages.requestToJoin(self);
-        Joining joins = new Joining(
-                marker,
-                listed,
-                member -> histories
-                        .transport(List::of)
-                        .ask(member, request)
-                        .thenApply(StatusMessages::decodeJoin)
-                        .orTimeout(JOIN_ANSWER_LIMIT.toMillis(), TimeUnit.MILLISECONDS),
-                () -> isMember(self.getId()),
-                pullScheduler,
-                log);
-        joining = joins;
-        return joins;
-    }
-
-    /** Returns true if the log's committed entries make {@code id} a member. */
-    private boolean isMember(RaftPeerId id) {
-        RaftServer.Division here = division();
-        return here != null
-                && here.getRaftConf().getPeer(id, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null
-                && here.getRaftLog().getLastCommittedIndex()
-                        >= here.getRaftConf().getLogEntryIndex();
-    }
-
-    /** Adds nodes that ask for it. Call this before the server starts. */
-    void admitsNodes() {
-        ThreadScheduler worker = parts.add(new ThreadScheduler(node.self() + "-" + settings.group() + "-members", 1));
-        Admission admission = new Admission(new AdmittingGroup(), worker, NodeLog.of(node.self(), group(), worker));
-        status.admitBy(admission::ask);
+    /** Checks that a node outside the group has the secret. Blocks. */
+    void prove(RaftPeer outsider) throws FetchException, InterruptedException {
+        members.expect(outsider);
+        fetcher.prove(NodeId.of(outsider.getId().toString()));
     }
 
     /** Begins pulling and serving when the server is known and has loaded the group's manifest. Never blocks. */
@@ -638,11 +578,6 @@ final class GroupReplication implements AutoCloseable {
         }
     }
 
-    /** The reason why Ratis does not work for this group on this node; empty if it works. */
-    Optional<RaftHealth.Problem> raftProblem() {
-        return raft.problem();
-    }
-
     /** Stops serving. Peers then get the same answer as from a server without this group. Never blocks. */
     void stopServing() {
         closed = true;
@@ -653,54 +588,12 @@ final class GroupReplication implements AutoCloseable {
     @Override
     public void close() {
         stopServing();
-        parts.close();
+        closer.close();
     }
 
     @Override
     public String toString() {
         return metrics.member().toString();
-    }
-
-    /**
-     * The parts that all groups of a server share.
-     *
-     * @param clusterName distinguishes clusters with the same secret; may be empty
-     * @param limits closed by its creator, after the groups
-     */
-    record Environment(
-            NodeId self,
-            ClusterSecrets secrets,
-            String clusterName,
-            RaftProperties properties,
-            Parameters parameters,
-            ReplicationSettings settings,
-            NodeLimits limits) {}
-
-    private final class AdmittingGroup implements Admission.Group {
-        @Override
-        public List<RaftPeer> voters() {
-            return members.peers(RaftPeerRole.FOLLOWER);
-        }
-
-        @Override
-        public void prove(RaftPeer joining) throws IOException, InterruptedException {
-            members.expect(joining);
-            try {
-                fetcher.prove(NodeId.of(joining.getId().toString()));
-            } catch (FetchException e) {
-                throw new IOException(
-                        e.kind() == FetchException.Kind.AUTHENTICATION
-                                ? joining.getId() + " has another secret (node.secrets), node.cluster or node.group: "
-                                        + e.getMessage()
-                                : e.getMessage(),
-                        e);
-            }
-        }
-
-        @Override
-        public MemberChange change() {
-            return handle.changeMembers();
-        }
     }
 
     /** Passes events of the state machine to the parts. Called under Ratis's locks, so it must not block. */

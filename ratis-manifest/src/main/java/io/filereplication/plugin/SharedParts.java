@@ -11,26 +11,47 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
 
-/** The resources that all groups of a server share: bandwidth, places for transfers, threads that send and watch answers, and the check for new secrets. */
-final class NodeLimits implements AutoCloseable {
+/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, and the threads for answers. Closed after the groups. */
+final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
 
+    private final NodeId self;
+    private final String clusterName;
+    private final RaftProperties properties;
+    private final Parameters parameters;
+    private final ReplicationSettings settings;
     private final ThreadScheduler scheduler;
+    private final ThreadScheduler secretsThread;
     private final ClusterSecrets secrets;
     private final BandwidthLimits<NodeId> incoming;
     private final BandwidthLimits<NodeId> outgoing;
     private final ServeCapacity capacity;
     private final ThreadPoolExecutor answering;
 
-    /** Creates the limits. Throws {@link IllegalArgumentException} if a setting is refused. */
-    NodeLimits(NodeId self, ReplicationSettings settings, ClusterSecrets secrets) {
+    /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is refused. */
+    SharedParts(
+            NodeId self,
+            ClusterSecrets secrets,
+            String clusterName,
+            RaftProperties properties,
+            Parameters parameters,
+            ReplicationSettings settings) {
+        this.self = self;
+        this.clusterName = clusterName;
+        this.properties = properties;
+        this.parameters = parameters;
+        this.settings = settings;
         this.secrets = secrets;
         // These threads tell waiting peers that an answer takes time. A peer that does not read can block its thread.
-        // So there is one thread for each answer, and one for the secrets. Idle threads end.
+        // So there is one thread for each answer. Idle threads end.
         int answers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
-        scheduler = new ThreadScheduler(self + "-serve", answers + 1);
+        scheduler = new ThreadScheduler(self + "-serve", answers);
+        // A larger pool would start another thread for each check, until it is full.
+        secretsThread = new ThreadScheduler(self + "-secrets", 1);
         answering = answering(self + "-answer-", settings.serve().threads());
         boolean whole = false;
         try {
@@ -39,7 +60,7 @@ final class NodeLimits implements AutoCloseable {
             outgoing = new BandwidthLimits<>(scheduler);
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
-            watchSecrets();
+            secretsThread.execute(this::watchSecrets);
             whole = true;
         } finally {
             if (!whole) {
@@ -60,15 +81,35 @@ final class NodeLimits implements AutoCloseable {
 
     /** Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. */
     private void watchSecrets() {
-        scheduler.schedule(SECRETS_INTERVAL, () -> scheduler.executeSoon(this::lookAtSecrets));
+        try {
+            secretsThread.sleep(SECRETS_INTERVAL);
+            secrets.look();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            secretsThread.execute(this::watchSecrets); // ignored after close()
+        }
     }
 
-    private void lookAtSecrets() {
-        try {
-            secrets.look();
-        } finally {
-            watchSecrets();
-        }
+    NodeId self() {
+        return self;
+    }
+
+    /** Distinguishes clusters with the same secret; may be empty. */
+    String clusterName() {
+        return clusterName;
+    }
+
+    RaftProperties properties() {
+        return properties;
+    }
+
+    Parameters parameters() {
+        return parameters;
+    }
+
+    ReplicationSettings settings() {
+        return settings;
     }
 
     ClusterSecrets secrets() {
@@ -95,6 +136,7 @@ final class NodeLimits implements AutoCloseable {
     @Override
     public void close() {
         answering.shutdownNow();
+        secretsThread.close();
         scheduler.close();
     }
 }

@@ -1,0 +1,161 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.status.StatusMessages;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The ways into the group of a {@link FileReplicationNode}. A listed voter asks the other listed members first ({@link FirstStart}). A node
+ * without a list can ask to be added ({@link Joining}), and every member answers such requests ({@link Admission}). An application with its own
+ * server decides on its members itself, and has no entrance.
+ */
+final class Entrance {
+    private static final Duration JOIN_ANSWER_LIMIT = Duration.ofSeconds(5);
+
+    private final GroupParts parts;
+    /** Null if no other members are listed, as for a node that joins, and for a listener. */
+    private final @Nullable FirstStart firstStart;
+    /** Null unless the node asks the members of a group to add it. */
+    private final @Nullable Joining joining;
+
+    /**
+     * Chooses this node's way. Call this before the server starts, and {@link #begin} afterwards.
+     *
+     * @param listed the first members; none if the group exists already
+     * @param known the members whose addresses this node knows
+     * @param marker the file that exists while this node waits to be added
+     */
+    Entrance(
+            GroupParts parts,
+            RaftPeer self,
+            RaftGroup listed,
+            Collection<RaftPeer> known,
+            boolean joins,
+            Duration patience,
+            Path marker) {
+        this.parts = parts;
+        parts.admitTo(new AdmittingGroup());
+        boolean isOutside = listed.getPeers().isEmpty();
+        if (isOutside) {
+            parts.histories().onlyAddedWhile(() -> hasEmptyLog(parts.division()));
+        }
+        // A listener has no vote, so it cannot begin a group. It must be listed before the group has it.
+        RaftPeer inList = listed.getPeer(self.getId());
+        boolean isListener = inList != null && inList.getStartupRole() == RaftPeerRole.LISTENER;
+        List<NodeId> first = others(self, listed.getPeers());
+        List<NodeId> asked = joins && isOutside ? others(self, known) : List.of();
+        firstStart = first.isEmpty() || isListener ? null : firstStart(self, first, joins, patience);
+        joining = asked.isEmpty() ? null : joining(self, asked, marker);
+    }
+
+    private static List<NodeId> others(RaftPeer self, Collection<RaftPeer> peers) {
+        return peers.stream()
+                .filter(peer -> !peer.getId().equals(self.getId()))
+                .map(peer -> NodeId.of(peer.getId().toString()))
+                .toList();
+    }
+
+    private FirstStart firstStart(RaftPeer self, List<NodeId> others, boolean joins, Duration patience) {
+        FirstStart first = new FirstStart(
+                NodeId.of(self.getId().toString()),
+                others,
+                joins,
+                patience,
+                parts.histories()::ask,
+                parts.handle().time(),
+                parts.log(),
+                parts.raft()::refused);
+        parts.alsoReport(first::problem);
+        parts.beginAfter(first.decision());
+        return first;
+    }
+
+    private Joining joining(RaftPeer self, List<NodeId> asked, Path marker) {
+        ByteString request = StatusMessages.requestToJoin(self);
+        Joining joins = new Joining(
+                marker,
+                asked,
+                member -> parts.histories()
+                        .transport(List::of)
+                        .ask(member, request)
+                        .thenApply(StatusMessages::decodeJoin)
+                        .orTimeout(JOIN_ANSWER_LIMIT.toMillis(), TimeUnit.MILLISECONDS),
+                () -> isMember(self.getId()),
+                parts.handle().time(),
+                parts.log());
+        parts.alsoReport(joins::problem);
+        return joins;
+    }
+
+    /** Begins to ask the other members. */
+    void begin(RaftServer server) throws IOException {
+        RaftGroupId group = parts.handle().id();
+        if (firstStart != null) {
+            firstStart.begin(server.getDivision(group));
+        }
+        if (joining != null) {
+            joining.begin(hasEmptyLog(server.getDivision(group)));
+        }
+    }
+
+    /** The reason why this node takes part in nothing; empty if it does, or is still asking. */
+    Optional<FileReplicationNode.Refusal> refusal() {
+        return firstStart == null ? Optional.empty() : firstStart.refusal();
+    }
+
+    private static boolean hasEmptyLog(RaftServer.@Nullable Division here) {
+        return here != null
+                && here.getRaftLog().getNextIndex() == 0
+                && here.getRaftLog().getSnapshotIndex() < 0;
+    }
+
+    /** Returns true if the log's committed entries make {@code id} a member. */
+    private boolean isMember(RaftPeerId id) {
+        RaftServer.Division here = parts.division();
+        return here != null
+                && here.getRaftConf().getPeer(id, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null
+                && here.getRaftLog().getLastCommittedIndex()
+                        >= here.getRaftConf().getLogEntryIndex();
+    }
+
+    private final class AdmittingGroup implements Admission.Group {
+        @Override
+        public List<RaftPeer> voters() {
+            return parts.peers(RaftPeerRole.FOLLOWER);
+        }
+
+        @Override
+        public void prove(RaftPeer joining) throws IOException, InterruptedException {
+            try {
+                parts.prove(joining);
+            } catch (FetchException e) {
+                throw new IOException(
+                        e.kind() == FetchException.Kind.AUTHENTICATION
+                                ? joining.getId() + " has another secret (node.secrets), node.cluster or node.group: "
+                                        + e.getMessage()
+                                : e.getMessage(),
+                        e);
+            }
+        }
+
+        @Override
+        public MemberChange change() {
+            return parts.handle().changeMembers();
+        }
+    }
+}
