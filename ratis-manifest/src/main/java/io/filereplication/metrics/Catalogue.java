@@ -1,17 +1,366 @@
 package io.filereplication.metrics;
 
+import static io.filereplication.metrics.Metric.counter;
+import static io.filereplication.metrics.Metric.counters;
+import static io.filereplication.metrics.Metric.durations;
+import static io.filereplication.metrics.Metric.fraction;
+import static io.filereplication.metrics.Metric.gauge;
+import static io.filereplication.metrics.Metric.gauges;
+import static io.filereplication.metrics.Metric.rate;
+
+import io.filereplication.NodeId;
+import io.filereplication.pull.PeerPullStats;
+import io.filereplication.pull.PullNumber;
+import io.filereplication.serve.PeerServeStats;
+import io.filereplication.wire.ProofFailure;
+import io.filereplication.wire.RefusalCode;
+import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.function.ToLongFunction;
 import java.util.stream.Stream;
 
 /** All metrics of a group, in display order. */
 public final class Catalogue {
+    private static final double MILLIS_PER_SECOND = 1e3;
+    private static final List<String> PEER = List.of("peer");
+
+    /** Shows if the node is ready and healthy. */
+    private static final List<Metric> READINESS = List.of(
+            gauge(
+                    "fully_caught_up",
+                    "1 if this node is caught up: it follows the log and has every file that its scan found missing",
+                    "Look if it stays 0 for longer than the transfer of the missing files takes",
+                    r -> r.readiness().fullyCaughtUp() ? 1 : 0),
+            gauge(
+                    "catch_up_completed",
+                    "1 if a scan has finished since the process started",
+                    "Look if it stays 0 for minutes after a start",
+                    r -> r.readiness().catchUpCompleted() ? 1 : 0),
+            gauge(
+                    "caught_up_index",
+                    "This node has every wanted file of the manifest up to this log index; -1 if unknown",
+                    "",
+                    r -> r.readiness().caughtUpIndex()),
+            gauge(
+                    "problem",
+                    "1 if this node removes no files because they belong to another history than the manifest",
+                    "Page if it is 1: the Raft directory was lost, or the storage root belongs to another cluster. 'status' says which",
+                    r -> r.readiness().problem() ? 1 : 0),
+            gauge(
+                    "network_unprotected",
+                    "1 if this node listens beyond loopback without mutual TLS",
+                    "Look once if it is 1: this is either intended or a mistake",
+                    r -> r.networkUnprotected() ? 1 : 0));
+
+    /** {@link PullNumber} has the names and descriptions. Times are converted to seconds here. */
+    private static final List<Metric> PULL_NUMBERS =
+            Arrays.stream(PullNumber.values()).map(Catalogue::metric).toList();
+
+    private static final List<Metric> PULL_RATES = List.of(
+            rate(
+                    "pulled_per_second",
+                    "Files of other nodes published here per second",
+                    r -> r.pull().get(PullNumber.PULLED)),
+            rate(
+                    "pulled_bytes_per_second",
+                    "Bytes received from peers per second",
+                    r -> r.pull().get(PullNumber.PULLED_BYTES)),
+            counters(
+                    "pull_rejected",
+                    List.of("kind"),
+                    "Forged or misplaced messages, by kind",
+                    "Page if it grows: somebody between the nodes changes, repeats or forges messages",
+                    Catalogue::rejections));
+
+    private static final List<Metric> PULL_PEERS = List.of(
+            counters(
+                    "pull_peer_files",
+                    PEER,
+                    "Complete files received from each member",
+                    "",
+                    r -> byPeer(r.pull().peers(), PeerPullStats::files)),
+            counters(
+                    "pull_peer_bytes",
+                    PEER,
+                    "Verified bytes received from each member",
+                    "",
+                    r -> byPeer(r.pull().peers(), PeerPullStats::bytes)),
+            counters(
+                    "pull_peer_failures",
+                    List.of("peer", "reason"),
+                    "Files that each member failed to send, by reason",
+                    "Look if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
+                    Catalogue::failures));
+
+    private static final List<Metric> PULL_TIMES = List.of(
+            durations(
+                    "registered_to_published_seconds",
+                    "Time from when this node learns of another node's new file until the file is published here",
+                    "Page if high quantiles are too long for readers that depend on fresh files",
+                    r -> r.pulling().registeredToPublished()),
+            durations(
+                    "queue_wait_seconds",
+                    "Time that a pull waited for a worker",
+                    "",
+                    r -> r.pulling().queueWait()),
+            durations(
+                    "fetch_seconds",
+                    "Duration of one fetch from a peer, including failures",
+                    "",
+                    r -> r.pulling().fetch()),
+            durations(
+                    "verify_seconds",
+                    "Time to hash bytes that were already here",
+                    "",
+                    r -> r.pulling().verify()),
+            durations(
+                    "publish_seconds",
+                    "Time for fsync and rename of a verified file",
+                    "Look if it grows: the disk is slow or busy",
+                    r -> r.pulling().publish()));
+
+    /** The names are those of {@link io.filereplication.serve.ServeStats#toMap()} with the prefix {@code serve_}. Reasons and kinds are labels. */
+    private static final List<Metric> SERVE = List.of(
+            gauge(
+                    "serve_paused",
+                    "1 if this node's application or operator has paused serving",
+                    "Look if nobody intended the pause: this node answers its peers that it is busy",
+                    r -> r.serve().paused() ? 1 : 0),
+            gauge(
+                    "serve_transfers",
+                    "Answers that are being sent",
+                    "Look if it stays at file.replication.serve.transfers: this node answers further requests that it is busy",
+                    r -> r.serve().transfers()),
+            gauge(
+                    "serve_sessions_proven",
+                    "Sessions of members that have proven the secret",
+                    "",
+                    r -> r.serve().provenSessions()),
+            gauge(
+                    "serve_sessions_unproven",
+                    "New sessions whose peer has not proven the secret yet",
+                    "",
+                    r -> r.serve().unprovenSessions()),
+            counter(
+                    "serve_requests",
+                    "Requests of authenticated peers",
+                    "",
+                    r -> r.serve().requests()),
+            counter(
+                    "serve_files",
+                    "Whole or partial files sent",
+                    "",
+                    r -> r.serve().files()),
+            counter("serve_bytes", "File bytes sent", "", r -> r.serve().bytes()),
+            rate(
+                    "serve_bytes_per_second",
+                    "File bytes sent per second",
+                    r -> r.serve().bytes()),
+            counter(
+                    "serve_waits",
+                    "Messages that asked a peer to wait",
+                    "",
+                    r -> r.serve().waits()),
+            counter(
+                    "serve_stalled_readers",
+                    "Answers aborted because the peer stopped reading",
+                    "Look if it grows: a peer hangs, or the network to the peer does",
+                    r -> r.serve().stalledReaders()),
+            counter(
+                    "serve_hellos",
+                    "Handshakes with a genuine hello, including those that opened no session",
+                    "",
+                    r -> r.serve().hellos()),
+            counter(
+                    "serve_unanswered",
+                    "Messages that got no answer because too many handshakes or refusals were in progress",
+                    "Look if it grows: somebody floods the data stream port, or a peer reads its answers too slowly",
+                    r -> r.serve().unanswered()),
+            counter(
+                    "serve_unserved",
+                    "Messages for groups that this node does not serve (yet); the number is the same in each group",
+                    "Look if it grows for minutes: a peer asks for a group that is not here, or somebody attacks the port",
+                    r -> r.serve().unserved()),
+            counters(
+                    "serve_auth_failure",
+                    List.of("kind"),
+                    "Messages that failed authentication, by kind",
+                    "Page if it grows outside a rotation or a restart: a peer has a wrong secret, or somebody attacks the port",
+                    Catalogue::authFailures),
+            counters(
+                    "serve_refused",
+                    List.of("reason"),
+                    "Files and requests refused to authenticated peers, by reason",
+                    "Look if not_member grows: a node outside the group still asks for files",
+                    r -> refusals(r.serve().refusals(), List.of())));
+
+    private static final List<Metric> SERVE_PEERS = List.of(
+            gauges(
+                    "serve_peer_transfers",
+                    PEER,
+                    "Answers that are being sent to each peer",
+                    "",
+                    r -> byPeer(r.serve().peers(), PeerServeStats::transfers)),
+            gauges(
+                    "serve_peer_sessions",
+                    PEER,
+                    "Proven sessions of each peer",
+                    "",
+                    r -> byPeer(r.serve().peers(), PeerServeStats::sessions)),
+            counters(
+                    "serve_peer_requests",
+                    PEER,
+                    "Requests of each peer",
+                    "",
+                    r -> byPeer(r.serve().peers(), PeerServeStats::requests)),
+            counters(
+                    "serve_peer_files",
+                    PEER,
+                    "Whole or partial files sent to each peer",
+                    "",
+                    r -> byPeer(r.serve().peers(), PeerServeStats::files)),
+            counters(
+                    "serve_peer_bytes",
+                    PEER,
+                    "File bytes sent to each peer",
+                    "",
+                    r -> byPeer(r.serve().peers(), PeerServeStats::bytes)),
+            counters(
+                    "serve_peer_refused",
+                    List.of("peer", "reason"),
+                    "Files and requests refused to each peer, by reason",
+                    "",
+                    Catalogue::refusalsByPeer));
+
+    /** The manifest and its snapshots. */
+    private static final List<Metric> MANIFEST = List.of(
+            gauge(
+                    "manifest_entries",
+                    "Registered files",
+                    "Plan about 320 bytes of heap for each",
+                    r -> r.manifest().count()),
+            gauge(
+                    "manifest_bytes",
+                    "Total size of the registered files",
+                    "Plan this much disk space on each node that wants all files, plus the size of the largest file for its updates",
+                    r -> r.manifest().bytes()),
+            gauge(
+                    "manifest_applied_index",
+                    "Index of the last log entry that the manifest has applied, or -1",
+                    "",
+                    r -> r.manifest().appliedIndex()),
+            gauge(
+                    "manifest_stopped",
+                    "1 if this node stopped applying the log because an entry needs a newer build",
+                    "Page if it is 1: upgrade this node. It serves its files meanwhile, and continues after the upgrade",
+                    r -> r.manifest().stopped() != null ? 1 : 0),
+            gauge(
+                    "manifest_format",
+                    "Newest enabled format of log entries",
+                    "",
+                    r -> r.manifest().enabledFormat()),
+            counter(
+                    "manifest_log_entries",
+                    "Log entries applied one by one",
+                    "",
+                    r -> r.manifest().entriesApplied()),
+            counter(
+                    "manifest_changes",
+                    "Changes that took effect",
+                    "",
+                    r -> r.manifest().changesDone()),
+            rate(
+                    "manifest_changes_per_second",
+                    "Changes that took effect per second",
+                    r -> r.manifest().changesDone()),
+            counter(
+                    "manifest_changes_refused",
+                    "Changes refused because they conflict or are invalid",
+                    "",
+                    r -> r.manifest().changesRefused()),
+            counter(
+                    "manifest_changes_expired",
+                    "Changes that came after their round was over; they are repeated",
+                    "",
+                    r -> r.manifest().changesExpired()),
+            counter(
+                    "manifest_entries_without_effect",
+                    "Late or repeated log entries, which changed nothing",
+                    "",
+                    r -> r.manifest().entriesWithoutEffect()),
+            counter(
+                    "manifest_unreadable_entries",
+                    "Malformed log entries, which changed nothing",
+                    "Look at each one: another program writes to the log of this group",
+                    r -> r.manifest().unreadableEntries()),
+            counter(
+                    "manifest_listener_failures",
+                    "Exceptions thrown by listeners of the manifest",
+                    "Look at each one: the log has the exception",
+                    r -> r.manifest().listenerFailures()),
+            counter(
+                    "manifest_replacements",
+                    "How often a snapshot replaced the manifest while this node was running",
+                    "",
+                    r -> r.manifest().replacements()),
+            gauge(
+                    "snapshot_index",
+                    "Log index of the newest snapshot on disk, or -1",
+                    "",
+                    r -> r.snapshots().newestIndex()),
+            gauge(
+                    "snapshot_installed_index",
+                    "Log index of the last snapshot received from the leader, or -1",
+                    "",
+                    r -> r.snapshots().installedIndex()),
+            gauge(
+                    "snapshot_loaded_index",
+                    "Log index of the last loaded snapshot, or -1",
+                    "",
+                    r -> r.manifest().loadedSnapshotIndex()),
+            counter(
+                    "snapshot_failures",
+                    "Snapshots that could not be written",
+                    "Page if it grows: the log is not purged any more and fills its disk",
+                    r -> r.snapshots().failures()));
+
+    /** The log entries that this node proposes. */
+    private static final List<Metric> CLIENT = List.of(
+            counter(
+                    "client_proposals",
+                    "Log entries that this node has proposed",
+                    "",
+                    r -> r.client().proposals()),
+            counter(
+                    "client_proposal_failures",
+                    "Proposals that were refused or not answered; they are sent again",
+                    "Page if it grows for minutes: this node cannot reach a leader of the group",
+                    r -> r.client().failures()),
+            gauge(
+                    "client_proposals_in_flight",
+                    "Proposals that wait for an answer",
+                    "",
+                    r -> r.client().inFlight()),
+            durations(
+                    "client_proposal_seconds",
+                    "Time from a proposal to its answer, including failures",
+                    "",
+                    r -> r.client().latency()));
+
     private static final List<Metric> ALL = Stream.of(
-                    ReadinessMetrics.ALL,
-                    PullMetrics.ALL,
-                    ServeMetrics.ALL,
-                    ManifestMetrics.ALL,
+                    READINESS,
+                    PULL_NUMBERS,
+                    PULL_RATES,
+                    PULL_TIMES,
+                    PULL_PEERS,
+                    SERVE,
+                    SERVE_PEERS,
+                    MANIFEST,
                     SnapshotMetrics.ALL,
-                    ClientMetrics.ALL)
+                    CLIENT)
             .flatMap(List::stream)
             .toList();
 
@@ -20,5 +369,69 @@ public final class Catalogue {
     /** All metrics. Their names are unique. */
     public static List<Metric> all() {
         return ALL;
+    }
+
+    private static Metric metric(PullNumber number) {
+        String name = number.documentedName();
+        String inSeconds = name.replaceFirst("_at$", "_timestamp_seconds").replaceFirst("_ms$", "_seconds");
+        if (!inSeconds.equals(name)) {
+            return fraction(
+                    inSeconds, number.meaning(), number.act(), r -> r.pull().get(number) / MILLIS_PER_SECOND);
+        }
+        return number.onlyGrows()
+                ? counter(name, number.meaning(), number.act(), r -> r.pull().get(number))
+                : gauge(name, number.meaning(), number.act(), r -> r.pull().get(number));
+    }
+
+    private static <T> Map<List<String>, Number> byPeer(Map<NodeId, T> peers, ToLongFunction<T> value) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        peers.forEach((peer, stats) -> numbers.put(List.of(peer.value()), value.applyAsLong(stats)));
+        return numbers;
+    }
+
+    private static Map<List<String>, Number> failures(Reading reading) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        reading.pull()
+                .peers()
+                .forEach((peer, stats) -> stats.failures()
+                        .forEach((kind, count) -> numbers.put(List.of(peer.value(), kind.documentedName()), count)));
+        return numbers;
+    }
+
+    private static Map<List<String>, Number> rejections(Reading reading) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        reading.rejections().forEach((kind, count) -> numbers.put(List.of(nameOf(kind)), count));
+        return numbers;
+    }
+
+    private static Map<List<String>, Number> authFailures(Reading reading) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        for (ProofFailure kind : ProofFailure.ofServers()) {
+            numbers.put(List.of(nameOf(kind)), reading.serve().authFailures().getOrDefault(kind, 0L));
+        }
+        return numbers;
+    }
+
+    private static Map<List<String>, Number> refusalsByPeer(Reading reading) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        reading.serve()
+                .peers()
+                .forEach((peer, stats) -> numbers.putAll(refusals(stats.refusals(), List.of(peer.value()))));
+        return numbers;
+    }
+
+    /** Includes reasons with the value 0, so that the first occurrence is visible as growth. */
+    private static Map<List<String>, Number> refusals(Map<RefusalCode, Long> refusals, List<String> labelsBefore) {
+        Map<List<String>, Number> numbers = new HashMap<>();
+        for (RefusalCode reason : RefusalCode.values()) {
+            List<String> labels = Stream.concat(labelsBefore.stream(), Stream.of(nameOf(reason)))
+                    .toList();
+            numbers.put(labels, refusals.getOrDefault(reason, 0L));
+        }
+        return numbers;
+    }
+
+    private static String nameOf(Enum<?> constant) {
+        return constant.name().toLowerCase(Locale.ROOT);
     }
 }

@@ -1,6 +1,9 @@
 package io.filereplication.metrics;
 
 import io.filereplication.time.Scheduler;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -31,9 +34,26 @@ public final class GroupMetrics implements AutoCloseable {
     /** Maximum number of gauges of one metric. Members times reasons is always fewer. */
     private static final int MAX_VALUES = 10_240;
 
+    /** A reading is reused until it is this old. */
+    static final Duration FRESH = Duration.ofMillis(500);
+    /** Time between two readings that are remembered for comparison. */
+    static final Duration INTERVAL = Duration.ofSeconds(5);
+    /** Age of the reading that is used for comparison. */
+    static final Duration WINDOW = Duration.ofMinutes(1);
+
+    private static final int MOST_EARLIER = (int) WINDOW.dividedBy(INTERVAL) + 1;
+    private static final double NANOS_PER_SECOND = 1e9;
+
+    private record Taken(long atNanos, Reading reading) {}
+
     private final RaftGroupMemberId member;
     private final Scheduler scheduler;
-    private final RecentReadings readings;
+    private final Supplier<Reading> source;
+    /** Earlier readings, oldest first. Never empty. */
+    private final Deque<Taken> earlier = new ArrayDeque<>();
+
+    private volatile Taken newest;
+
     /** Names of the gauges for label values. Guarded by this object. */
     private final Set<String> labelled = new HashSet<>();
 
@@ -45,7 +65,9 @@ public final class GroupMetrics implements AutoCloseable {
     public GroupMetrics(RaftGroupMemberId member, Supplier<Reading> source, Scheduler scheduler) {
         this.member = member;
         this.scheduler = scheduler;
-        this.readings = new RecentReadings(source, scheduler);
+        this.source = source;
+        newest = new Taken(scheduler.nanoTime(), source.get());
+        earlier.add(newest);
     }
 
     /** The group member that these metrics belong to. */
@@ -55,7 +77,23 @@ public final class GroupMetrics implements AutoCloseable {
 
     /** The current values, with earlier ones to compare. */
     public Observation observe() {
-        return readings.observe();
+        Taken now = newest;
+        if (scheduler.nanoTime() - now.atNanos >= FRESH.toNanos()) {
+            now = take();
+        }
+        Taken before;
+        synchronized (earlier) {
+            before = earlier.element();
+        }
+        double seconds = Math.max(0, (now.atNanos - before.atNanos) / NANOS_PER_SECOND);
+        return new Observation(now.reading, before.reading, seconds);
+    }
+
+    /** Takes a reading. Called without a lock, because the parts that are read have their own locks. */
+    private Taken take() {
+        Taken now = new Taken(scheduler.nanoTime(), source.get());
+        newest = now;
+        return now;
     }
 
     /** Registers the metrics with Ratis. Does nothing on the second call or after {@link #close}. */
@@ -75,7 +113,7 @@ public final class GroupMetrics implements AutoCloseable {
             }
         }
         registerLabelled(made, now);
-        next = scheduler.schedule(RecentReadings.INTERVAL, this::tick);
+        next = scheduler.schedule(INTERVAL, this::tick);
     }
 
     private MetricRegistryInfo info() {
@@ -113,15 +151,21 @@ public final class GroupMetrics implements AutoCloseable {
             if (closed) {
                 return;
             }
-            next = scheduler.schedule(RecentReadings.INTERVAL, this::tick);
+            next = scheduler.schedule(INTERVAL, this::tick);
         }
         // If no worker is free, this reading is skipped. The next one comes soon.
-        boolean unused = scheduler.tryExecute(this::keep);
+        boolean unused = scheduler.tryExecute(this::remember);
     }
 
-    /** Keeps a reading for later comparison, and updates the gauges of peers that have come or gone. */
-    private void keep() {
-        readings.keep();
+    /** Remembers a reading for later comparison, and updates the gauges of peers that have come or gone. */
+    private void remember() {
+        Taken taken = take();
+        synchronized (earlier) {
+            earlier.add(taken);
+            if (earlier.size() > MOST_EARLIER) {
+                earlier.remove();
+            }
+        }
         Observation now = observe();
         synchronized (this) {
             if (registry != null) {

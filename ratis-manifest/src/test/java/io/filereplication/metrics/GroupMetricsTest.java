@@ -65,7 +65,7 @@ class GroupMetricsTest {
         metrics.register();
         reading = Readings.from(3_000);
 
-        time.advance(RecentReadings.FRESH);
+        time.advance(GroupMetrics.FRESH);
 
         assertThat(bean("pulled")).isEqualTo(reading.pull().get(PullNumber.PULLED));
     }
@@ -77,7 +77,7 @@ class GroupMetricsTest {
         time.advance(Duration.ofSeconds(10));
         assertThat(bean("pulled_per_second")).isEqualTo(100.0);
 
-        time.advance(RecentReadings.WINDOW.multipliedBy(2));
+        time.advance(GroupMetrics.WINDOW.multipliedBy(2));
 
         assertThat(bean("pulled_per_second")).isEqualTo(0.0);
     }
@@ -120,7 +120,7 @@ class GroupMetricsTest {
         assertThat(beans()).contains("serve_peer_bytes.n2");
 
         reading = Readings.from(1_000, "n3");
-        time.advance(RecentReadings.INTERVAL);
+        time.advance(GroupMetrics.INTERVAL);
 
         assertThat(beans()).contains("serve_peer_bytes.n3").doesNotContain("serve_peer_bytes.n2");
     }
@@ -128,7 +128,7 @@ class GroupMetricsTest {
     @Test
     void manyWhoAskCauseOneReading() throws Exception {
         metrics.register();
-        time.advance(RecentReadings.FRESH);
+        time.advance(GroupMetrics.FRESH);
         int before = taken.get();
 
         for (String name : beans()) {
