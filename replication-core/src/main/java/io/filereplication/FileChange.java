@@ -75,7 +75,7 @@ public interface FileChange extends AutoCloseable {
      */
     FileChange expect(FilePath path, @Nullable FileEntry present);
 
-    /** Attaches bytes for an application whose own state machine holds the manifest. The application gets them if the change takes effect. */
+    /** Attaches bytes for an application whose own state machine contains the manifest. The application gets them if the change takes effect. */
     FileChange attach(byte[] bytes);
 
     /**

@@ -152,7 +152,7 @@ public final class FilePath implements Comparable<FilePath> {
         return utf8.length;
     }
 
-    /** The directory that holds this file, or null for a file at the top. */
+    /** The directory that contains this file, or null for a file at the top. */
     public @Nullable FilePath parent() {
         for (int i = utf8.length - 1; i > 0; i--) {
             if (utf8[i] == '/') {

@@ -150,7 +150,7 @@ public interface FileReplication {
         DAMAGED,
         /** There is no whole copy, and the node's filter excludes the file. */
         UNWANTED,
-        /** The manifest no longer holds this entry. */
+        /** The manifest no longer has this entry. */
         REPLACED
     }
 

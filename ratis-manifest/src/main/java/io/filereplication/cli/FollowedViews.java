@@ -28,8 +28,8 @@ import java.util.stream.Stream;
  */
 final class FollowedViews {
     static final String CURRENT = "current";
-    /** An old view is kept this long for readers that still use it. */
-    static final Duration KEPT = Duration.ofHours(1);
+    /** An old view stays this long for readers that still use it. */
+    static final Duration RETENTION = Duration.ofHours(1);
 
     private static final String VIEW = "view-";
     private static final String FOLLOWED = ".followed";
@@ -106,7 +106,7 @@ final class FollowedViews {
             Path view = directory.resolve(VIEW + made.get(i));
             // A view was current until the next one was made.
             long replaced = Math.max(made.get(i + 1), firstMillis);
-            if (now - replaced > KEPT.toMillis() && !view.getFileName().equals(current.getFileName())) {
+            if (now - replaced > RETENTION.toMillis() && !view.getFileName().equals(current.getFileName())) {
                 delete(view);
             }
         }

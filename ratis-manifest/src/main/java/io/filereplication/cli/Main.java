@@ -35,7 +35,7 @@ import picocli.CommandLine.ParseResult;
         versionProvider = Main.Version.class,
         mixinStandardHelpOptions = true)
 public final class Main {
-    /** The JDK logger that Ratis's gRPC uses. Kept in a field, because the JDK forgets the level of a logger that is garbage-collected. */
+    /** The JDK logger that Ratis's gRPC uses. It has a field, because the JDK forgets the level of a logger that is garbage-collected. */
     private static @Nullable Logger grpcLog;
 
     private Main() {}

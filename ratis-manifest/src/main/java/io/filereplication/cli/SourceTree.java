@@ -112,7 +112,7 @@ final class SourceTree {
         files.put(path, new Source(file, path, sizeBytes));
     }
 
-    /** Sentences about links and other objects that no cluster can hold. */
+    /** Sentences about links and other objects that no cluster can replicate. */
     List<String> leftOut() {
         return leftOut;
     }

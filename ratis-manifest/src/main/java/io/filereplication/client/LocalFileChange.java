@@ -12,7 +12,7 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
-import io.filereplication.store.KeptFile;
+import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.time.Scheduler.Cancellable;
 import java.io.IOException;
@@ -54,7 +54,7 @@ final class LocalFileChange implements FileChange {
     private final Map<FilePath, Change.Delete> deletes = new LinkedHashMap<>();
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
     /** The last put file, if it is not durable yet. */
-    private @Nullable KeptFile last;
+    private @Nullable PendingFile last;
 
     private ByteString application = ByteString.EMPTY;
     private int copies;
@@ -68,7 +68,7 @@ final class LocalFileChange implements FileChange {
     }
 
     /** A file whose bytes are on this node. They are kept until the outcome of the change is known here. */
-    private record Prepared(KeptFile file, Instant createdAt, Attributes attributes) {}
+    private record Prepared(PendingFile file, Instant createdAt, Attributes attributes) {}
 
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
@@ -144,7 +144,7 @@ final class LocalFileChange implements FileChange {
     }
 
     /** Adds a file whose bytes this node keeps. Closes it at the end. */
-    LocalFileChange add(KeptFile file, Attributes attributes) {
+    LocalFileChange add(PendingFile file, Attributes attributes) {
         puts.put(file.path(), new Prepared(file, node.clock().instant(), attributes));
         return this;
     }
@@ -160,7 +160,7 @@ final class LocalFileChange implements FileChange {
     @Override
     public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
         put(entry.path(), copy, entry.attributes(), entry.sizeBytes(), copied -> {});
-        KeptFile file = Objects.requireNonNull(puts.get(entry.path())).file();
+        PendingFile file = Objects.requireNonNull(puts.get(entry.path())).file();
         if (!file.sha256().equals(entry.sha256())) {
             puts.remove(entry.path());
             last = null;

@@ -27,7 +27,7 @@ final class TreeRegistration {
     /** Number of batches in progress. While some are registered, others are hashed. One worker stays free for other changes. */
     private static final int AT_ONCE = LocalNode.WORKERS - 1;
 
-    private static final int KEPT_FAILURES = 100;
+    private static final int REPORTED_FAILURES = 100;
 
     private final Scheduler scheduler;
     private final ManifestView manifest;
@@ -169,7 +169,7 @@ final class TreeRegistration {
 
     private void fail(FilePath path, Throwable why) {
         failed++;
-        if (failures.size() < KEPT_FAILURES) {
+        if (failures.size() < REPORTED_FAILURES) {
             failures.put(path, why);
         }
     }

@@ -145,7 +145,7 @@ final class BackgroundSnapshot implements AutoCloseable {
         failed++;
     }
 
-    /** A snapshot that is being written. When it is finished, nothing refers to this object or to the manifest that it holds. */
+    /** A snapshot that is being written. When it is finished, nothing refers to this object or to its manifest. */
     private final class Writing implements Runnable {
         private final ManifestSnapshot snapshot;
         private final long term;

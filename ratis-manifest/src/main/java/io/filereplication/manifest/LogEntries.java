@@ -20,7 +20,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The encoding of the manifest's log entries. A state machine that holds a manifest recognizes them with {@link #isEntry}.
+ * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}.
  * The other methods are not for programs.
  *
  * <p>Old and new builds write into the same log. So each entry has the lowest format that can carry its content:

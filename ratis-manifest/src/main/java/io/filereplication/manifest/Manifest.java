@@ -29,9 +29,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The map from path to file entry of one group. Its content depends only on the group's log. It is kept in memory.
+ * The map from path to file entry of one group. Its content depends only on the group's log. It is in memory.
  *
- * <p>Most applications use {@link ManifestStateMachine}. An application with its own state machine can hold a manifest inside it.
+ * <p>Most applications use {@link ManifestStateMachine}. An application with its own state machine can have a manifest inside it.
  * That state machine must
  *
  * <ul>

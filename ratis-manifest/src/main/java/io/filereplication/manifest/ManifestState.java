@@ -169,7 +169,7 @@ final class ManifestState {
         FileEntry before = edit.before();
         FileEntry after = edit.after();
         if (running != null) {
-            running.keep(edit.path(), before);
+            running.save(edit.path(), before);
         }
         if (after == null) {
             entries.remove(edit.path());
@@ -226,7 +226,7 @@ final class ManifestState {
         appliedIndex = index;
     }
 
-    /** Begins a snapshot: until {@link #endCut}, the old values of changed entries are kept. At most one at a time. */
+    /** Begins a snapshot: until {@link #endCut}, the old values of changed entries are saved. At most one at a time. */
     SnapshotCut beginCut() {
         if (cut != null) {
             throw new IllegalStateException("A snapshot is already being written");

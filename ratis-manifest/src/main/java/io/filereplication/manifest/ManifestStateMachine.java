@@ -37,7 +37,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The Ratis state machine of one file group, which holds the group's {@link Manifest}. Not for programs, which get it
+ * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Not for programs, which get it
  * from {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state machine for each
  * group, through its {@code StateMachine.Registry}. State machines share nothing.
  *

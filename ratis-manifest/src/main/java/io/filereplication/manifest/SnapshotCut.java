@@ -26,7 +26,7 @@ final class SnapshotCut {
     private final int enabledFormat;
     private final long count;
     /** Number of saved entries. It grows after an entry was saved, so a thread that sees the number also sees the entries. */
-    private volatile long kept;
+    private volatile long saves;
 
     SnapshotCut(ManifestState state) {
         entries = state.entries;
@@ -68,10 +68,10 @@ final class SnapshotCut {
      * that were written after the cut are not saved.
      */
     @SuppressWarnings("NonAtomicVolatileUpdate") // Only the apply thread writes.
-    void keep(FilePath path, @Nullable FileEntry before) {
+    void save(FilePath path, @Nullable FileEntry before) {
         if (before != null && before.lsn().index() <= index) {
             preImages.put(path, before);
-            kept++;
+            saves++;
         }
     }
 
@@ -85,7 +85,7 @@ final class SnapshotCut {
             // An entry that was removed before the iteration came here is among the saved ones, in the gap that it
             // left. There are as many gaps as entries, and each search creates garbage. So this searches only if the
             // gap may contain a saved entry.
-            long now = kept;
+            long now = saves;
             if (now != seen || (nextGone != null && nextGone.compareTo(path) < 0)) {
                 visitGone(last, path, visitor);
                 nextGone = preImages.ceilingKey(path);

@@ -233,7 +233,7 @@ final class SnapshotFiles implements StateMachineStorage {
         return seen.isEmpty() ? null : seen.get(0);
     }
 
-    /** Renames a damaged snapshot, so that it is never loaded again. Its bytes are kept for analysis. */
+    /** Renames a damaged snapshot, so that it is never loaded again. Its bytes stay for analysis. */
     void putAside(SingleFileSnapshotInfo damaged) throws IOException {
         Path file = damaged.getFile().getPath();
         Files.move(file, file.resolveSibling(nameOf(file) + DAMAGED), StandardCopyOption.REPLACE_EXISTING);
@@ -283,12 +283,12 @@ final class SnapshotFiles implements StateMachineStorage {
      */
     @Override
     public void cleanupOldSnapshots(SnapshotRetentionPolicy policy) {
-        int kept = policy.getNumSnapshotsRetained();
-        if (kept > 0 && !cleanedUp) {
+        int retained = policy.getNumSnapshotsRetained();
+        if (retained > 0 && !cleanedUp) {
             cleanedUp = true;
             cleaner.execute(() -> {
                 try {
-                    deleteOld(kept);
+                    deleteOld(retained);
                 } catch (IOException e) {
                     log.get()
                             .failure(
@@ -301,9 +301,9 @@ final class SnapshotFiles implements StateMachineStorage {
         }
     }
 
-    private void deleteOld(int kept) throws IOException {
+    private void deleteOld(int retained) throws IOException {
         List<SingleFileSnapshotInfo> seen = newestFirst;
-        for (SingleFileSnapshotInfo old : seen.subList(Math.min(kept, seen.size()), seen.size())) {
+        for (SingleFileSnapshotInfo old : seen.subList(Math.min(retained, seen.size()), seen.size())) {
             LOG.debug("Deleting the old snapshot {}", old.getFile().getPath());
             Files.deleteIfExists(old.getFile().getPath());
         }

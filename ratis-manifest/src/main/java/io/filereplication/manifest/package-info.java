@@ -3,7 +3,7 @@
  *
  * <p><b>Place in the flow:</b> between Raft's log and everything else. {@link io.filereplication.manifest.ManifestStateMachine}
  * passes committed entries and snapshots to a {@link io.filereplication.manifest.Manifest}, which tells its listeners, such as
- * the puller, about the changes. The manifest does not depend on Ratis's servers, so an application can hold it inside its own
+ * the puller, about the changes. The manifest does not depend on Ratis's servers, so an application can have it inside its own
  * state machine.
  *
  * <p><b>Invariant:</b> the manifest at a log index depends only on the log up to that index. Apply reads no clock, no random

@@ -35,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again after a lost
  * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then refuses such an
- * entry, or the process ends, a committed change can be lost, and the follower never gets the entry again. The fix holds the
+ * entry, or the process ends, a committed change can be lost, and the follower never gets the entry again. The fix delays the
  * confirmation until the entries are on the disk. If that takes too long, it replaces the confirmation by a request to send
  * everything again that is not on disk. No thread of Ratis waits.
  *
@@ -197,7 +197,7 @@ final class AppendEntriesFix implements ServerInterceptor {
         return log == null ? RaftLog.INVALID_LOG_INDEX : Math.min(unreplaced, log.getFlushIndex());
     }
 
-    /** Sends the answers of one stream in their order. The first one that waits for the disk holds up the others, except heartbeats. */
+    /** Sends the answers of one stream in their order. The first one that waits for the disk delays the others, except heartbeats. */
     private final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private final Queue<Waiting> waiting = new ArrayDeque<>();
 

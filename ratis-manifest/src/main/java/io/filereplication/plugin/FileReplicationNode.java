@@ -503,7 +503,7 @@ public final class FileReplicationNode implements AutoCloseable {
             InetSocketAddress stream = NetUtils.createSocketAddr(listening.getDataStreamAddress());
             NettyConfigKeys.DataStream.setHost(settings, stream.getHostString());
             NettyConfigKeys.DataStream.setPort(settings, stream.getPort());
-            // By default, Ratis holds an election after 150 ms of silence, which is shorter than a pause of a busy
+            // By default, Ratis starts an election after 150 ms of silence, which is shorter than a pause of a busy
             // machine.
             if (Stream.of(
                             RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY,

@@ -98,7 +98,7 @@ final class GroupParts implements AutoCloseable {
     private final ThreadScheduler clientScheduler;
     private final RaftHealth raft;
     private final Manifest manifest;
-    /** Null if the application's own state machine holds the manifest. */
+    /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
 
     private final RaftMembership members;
@@ -376,7 +376,7 @@ final class GroupParts implements AutoCloseable {
         return stateMachine != null;
     }
 
-    /** Throws {@link IllegalStateException} if the application's own state machine holds the manifest. */
+    /** Throws {@link IllegalStateException} if the application's own state machine contains the manifest. */
     ManifestStateMachine stateMachine() {
         if (stateMachine == null) {
             throw new IllegalStateException("The manifest of group " + settings.group()

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The settings of one group. Begin with {@link #of}. Later versions may add settings, and keep this constructor.
  *
- * @param group the Raft group whose log holds the manifest
+ * @param group the Raft group whose log contains the manifest
  * @param storageRoot directory for the group's files; must not overlap with another group's or with the Raft directory
  * @param filter selects the files that this node wants
  * @param events listener for changes of this node's files
@@ -92,8 +92,8 @@ public record GroupSettings(
      * passes the manifest the log entries that {@link io.filereplication.manifest.LogEntries#isEntry} recognizes, writes the
      * manifest into its snapshot, and answers stale reads with {@link ReplicatedGroup#answer}.
      */
-    public GroupSettings withManifest(Manifest held) {
+    public GroupSettings withManifest(Manifest own) {
         return new GroupSettings(
-                group, storageRoot, filter, events, resolver, addresses, copies, Objects.requireNonNull(held, "held"));
+                group, storageRoot, filter, events, resolver, addresses, copies, Objects.requireNonNull(own, "own"));
     }
 }

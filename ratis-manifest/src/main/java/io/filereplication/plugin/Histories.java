@@ -41,11 +41,11 @@ import org.jspecify.annotations.Nullable;
  */
 final class Histories {
     /** How long a Raft message waits for the sender's answer. The sender of a refused message tries again. */
-    private static final Duration HOLD = Duration.ofSeconds(2);
+    private static final Duration MESSAGE_DELAY = Duration.ofSeconds(2);
 
     private static final Duration ANSWER_LIMIT = Duration.ofSeconds(5);
     private static final Duration LOOK = Duration.ofSeconds(10);
-    /** Maximum number of senders outside the configuration whose addresses are kept. */
+    /** Maximum number of senders outside the configuration whose addresses are remembered. */
     private static final int MAX_STRANGERS = 100;
 
     private static final CompletableFuture<Optional<String>> WELCOME =
@@ -72,7 +72,7 @@ final class Histories {
      * @param ownHistory returns the history of the committed entries in this node's log, or null if there is none yet
      * @param members returns the members and the nodes that the settings list
      * @param client makes the client that asks the peers of the given list
-     * @param isOfApplication true if the application's own state machine holds the manifest. Such a member need not answer: without
+     * @param isOfApplication true if the application's own state machine contains the manifest. Such a member need not answer: without
      *     an answer, its messages pass
      */
     Histories(
@@ -175,7 +175,7 @@ final class Histories {
 
     private static CompletableFuture<Optional<String>> within(
             CompletableFuture<Optional<String>> decision, String otherwise) {
-        return decision.copy().completeOnTimeout(Optional.of(otherwise), HOLD.toNanos(), TimeUnit.NANOSECONDS);
+        return decision.copy().completeOnTimeout(Optional.of(otherwise), MESSAGE_DELAY.toNanos(), TimeUnit.NANOSECONDS);
     }
 
     /** Returns true if a new answer may be better. A member's log may get a history, or another one, while its process runs. */

@@ -50,7 +50,7 @@ final class RatisGroup implements MemberChange.Group {
     private final GroupParts here;
     private final RaftProperties properties;
     private final Parameters parameters;
-    /** Made for the first request, and kept for the next ones, because it learns who leads. */
+    /** Made for the first request, and reused for the next ones, because it learns who leads. */
     private @Nullable RaftClient client;
 
     RatisGroup(RaftGroupId id, GroupParts here, RaftProperties properties, Parameters parameters) {

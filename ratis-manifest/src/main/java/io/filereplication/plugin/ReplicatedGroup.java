@@ -68,7 +68,7 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Answers a question that another member asks by a stale read. If the application's own state machine holds the manifest,
+     * Answers a question that another member asks by a stale read. If the application's own state machine contains the manifest,
      * that state machine passes the message of each stale read here. Returns nothing if the message is a query of the application
      * itself. Never blocks.
      */
@@ -78,7 +78,7 @@ public final class ReplicatedGroup {
 
     /**
      * Reports that this node can no longer write its Raft log. This lasts until a restart. If the application's own state machine
-     * holds the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
+     * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
         parts.raft().logFailed(cause);
@@ -158,7 +158,7 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * The group's state machine. Throws {@link IllegalStateException} if the application's own state machine holds the manifest.
+     * The group's state machine. Throws {@link IllegalStateException} if the application's own state machine contains the manifest.
      *
      * @deprecated an implementation type. Use {@link #manifest}
      */

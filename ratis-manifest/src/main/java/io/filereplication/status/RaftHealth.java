@@ -54,7 +54,7 @@ public final class RaftHealth {
      */
     public record Problem(String sentence, boolean needsRestart) {}
 
-    /** Reports that Ratis could not write its log. Only the first cause is kept, because later ones only repeat that there was a failure. */
+    /** Reports that Ratis could not write its log. Only the first cause is remembered, because later ones only repeat that there was a failure. */
     public void logFailed(Throwable cause) {
         logFailure.compareAndSet(null, cause);
     }

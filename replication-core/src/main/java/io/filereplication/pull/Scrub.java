@@ -118,7 +118,7 @@ final class Scrub {
     private void save() {
         savedNanos = puller.scheduler.nanoTime();
         try {
-            puller.files.keepScrub(new Progress(begunMillis, !running, cursor).text());
+            puller.files.recordScrub(new Progress(begunMillis, !running, cursor).text());
         } catch (StorageException e) {
             puller.counters.storageFailure(LOG, "cannot save the progress of the scrub", e);
         }

@@ -26,7 +26,7 @@ import java.util.function.Consumer;
  * </pre>
  */
 final class AnswerWriter implements AutoCloseable {
-    /** The buffer is sent once it holds this many sealed bytes. */
+    /** The buffer is sent once it has this many sealed bytes. */
     private static final int SEND_FROM_BYTES = 512 * 1024;
 
     private final WatchedChannel out;

@@ -145,7 +145,7 @@ final class ContentFiles {
         synchronized (this) {
             contents.keySet().forEach(sha256 -> names.add(sha256.hex()));
         }
-        digests.keepOnly(names);
+        digests.retainOnly(names);
     }
 
     /** Requires the lock. Returns the replaced file. */
@@ -329,7 +329,7 @@ final class ContentFiles {
     /** Adds a durable file from {@code partial/}. It replaces another file with the same content. */
     Content add(String partial, PrefixDigests whole, FileStamp stamp, FileStamp source, Hold hold)
             throws StorageException {
-        digests.keep(whole);
+        digests.save(whole);
         String name = DIRECTORY + "/" + whole.whole().hex() + "-" + stamp.modifiedNanos();
         Content content = new Content(whole.whole(), name, stamp, source);
         move(partial, content, hold);
@@ -461,7 +461,7 @@ final class ContentFiles {
             if (!found.whole().equals(content.sha256())) {
                 return null;
             }
-            digests.keep(found);
+            digests.save(found);
             return found;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -124,7 +124,7 @@ final class Contents {
         boolean isKnownFile = known != null && known.stamp().equals(found.stamp());
         Sha256 content = found.digests().whole();
         if (content.equals(entry.sha256())) {
-            digests.keep(found.digests());
+            digests.save(found.digests());
             boolean isHere = known != null && isKnownFile && known.has(entry);
             return isHere ? Presence.HERE : adopt(entry, found.stamp(), isKnownFile);
         }
@@ -297,7 +297,7 @@ final class Contents {
             kept.drop(file);
             return null;
         }
-        digests.keep(found.digests());
+        digests.save(found.digests());
         kept.verified(file, path, found.stamp());
         return found.digests();
     }

@@ -129,7 +129,7 @@ final class DigestStore {
     }
 
     /** Stores {@code digests} on the disk. */
-    void keep(PrefixDigests digests) throws StorageException {
+    void save(PrefixDigests digests) throws StorageException {
         if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
             return;
         }
@@ -157,7 +157,7 @@ final class DigestStore {
     }
 
     /** Deletes all digest files that are not in {@code names}, a set of hexadecimal SHA-256 digests. */
-    void keepOnly(Set<String> names) throws StorageException {
+    void retainOnly(Set<String> names) throws StorageException {
         for (String name : disk.list(Names.DIGESTS)) {
             if (!names.contains(name) && Names.isOwn(Names.DIGESTS, name)) {
                 disk.delete(Names.DIGESTS + "/" + name);

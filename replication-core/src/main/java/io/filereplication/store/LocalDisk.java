@@ -49,7 +49,7 @@ public final class LocalDisk implements Disk {
     /** Up to this file size, a sync may be interrupted, and the file is then written again. Larger files are synced through a separate channel. */
     private static final long INTERRUPTIBLE_BYTES = 1 << 20;
 
-    /** The store's own directory holds unpublished files, so only the owner has access. */
+    /** The store's own directory contains unpublished files, so only the owner has access. */
     private static final FileAttribute<?> OWNER_ONLY =
             PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
 

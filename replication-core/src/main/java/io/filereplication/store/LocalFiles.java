@@ -170,7 +170,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Placed> keepPlaced(List<FilePath> paths);
 
     /** Keeps one file that already lies at its path. */
-    default KeptFile keepPlaced(FilePath path) throws StorageException, InterruptedException {
+    default PendingFile keepPlaced(FilePath path) throws StorageException, InterruptedException {
         Placed placed = keepPlaced(List.of(path)).get(0);
         if (placed.failure() != null && Thread.interrupted()) {
             throw new InterruptedException("Keeping " + path + " was interrupted");
@@ -186,14 +186,14 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      *
      * @throws StorageException if the bytes are gone
      */
-    KeptFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException;
+    PendingFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException;
 
     // Scrub.
 
-    /** The scrub position that was last passed to {@link #keepScrub}, also by an earlier process. Empty if there is none. */
+    /** The scrub position that was last passed to {@link #recordScrub}, also by an earlier process. Empty if there is none. */
     String scrub();
 
-    void keepScrub(String progress) throws StorageException;
+    void recordScrub(String progress) throws StorageException;
 
     /** Closes the disk. Idempotent. */
     @Override
@@ -244,10 +244,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     record Unregistrable(String name, boolean isFile, String reason) {}
 
-    /** The result of {@link #keepPlaced(List)} for one file: a kept file that the caller closes, or the reason of a failure. */
-    record Placed(@Nullable KeptFile file, @Nullable StorageException failure) {
-        /** Returns the kept file, or throws the failure. */
-        public KeptFile orThrow() throws StorageException {
+    /** The result of {@link #keepPlaced(List)} for one file: a file that the caller closes, or the reason of a failure. */
+    record Placed(@Nullable PendingFile file, @Nullable StorageException failure) {
+        /** Returns the file, or throws the failure. */
+        public PendingFile orThrow() throws StorageException {
             if (file == null) {
                 throw Objects.requireNonNull(failure, "failure");
             }

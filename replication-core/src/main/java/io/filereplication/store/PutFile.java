@@ -9,7 +9,7 @@ public interface PutFile extends AutoCloseable {
     void write(ByteBuffer bytes) throws StorageException;
 
     /** Returns the whole file, which is not durable yet. Call this once. */
-    KeptFile finish();
+    PendingFile finish();
 
     /** Deletes the bytes, unless {@link #finish} succeeded. Idempotent. */
     @Override

@@ -131,7 +131,7 @@ final class Puts {
         }
 
         @Override
-        public KeptFile finish() {
+        public PendingFile finish() {
             if (ended || out.length() != hasher.position()) {
                 throw new IllegalStateException("The put of " + path + " has ended or failed");
             }
@@ -166,13 +166,13 @@ final class Puts {
     }
 
     /** A whole file in {@code partial/}, until {@link #sync} has made it durable and moved it to {@code kept/}. */
-    private final class Written implements KeptFile {
+    private final class Written implements PendingFile {
         private final FilePath path;
         private final String name;
         private final PrefixDigests content;
         private final Disk.Writer out;
         /** The durable file. */
-        private volatile @Nullable KeptFile held;
+        private volatile @Nullable PendingFile synced;
 
         private boolean isOver;
 
@@ -200,7 +200,7 @@ final class Puts {
 
         @Override
         public void sync() throws StorageException {
-            if (held != null) {
+            if (synced != null) {
                 return;
             }
             if (isOver) {
@@ -211,7 +211,7 @@ final class Puts {
             try {
                 FileStamp stamp = out.sync();
                 out.close();
-                digests.keep(content);
+                digests.save(content);
                 file = kept.add(name, keptName, path, stamp);
             } catch (StorageException e) {
                 // Delete the bytes. A second fsync would succeed although the first one lost bytes.
@@ -221,14 +221,14 @@ final class Puts {
             isOver = true;
             undurable.remove(keptName, this);
             collector.written(name);
-            held = keep(file, path, content);
+            synced = keep(file, path, content);
         }
 
         @Override
         public void close() {
-            KeptFile durable = held;
-            if (durable != null) {
-                durable.close();
+            PendingFile file = synced;
+            if (file != null) {
+                file.close();
             } else if (!isOver) {
                 isOver = true;
                 undurable.remove(Names.of(path, content.whole()), this);
@@ -238,28 +238,29 @@ final class Puts {
     }
 
     /** Makes the name durable. The caller has marked the file as in use and counted the put. */
-    private KeptFile keep(Kept file, FilePath path, PrefixDigests content) throws StorageException {
-        Held held = new Held(file, path, content.whole(), content.sizeBytes());
+    private PendingFile keep(Kept file, FilePath path, PrefixDigests content) throws StorageException {
+        Durable result = new Durable(file, path, content.whole(), content.sizeBytes());
         boolean durable = false;
         try {
             kept.sync();
             durable = true;
-            return held;
+            return result;
         } finally {
             if (!durable) {
-                held.close();
+                result.close();
             }
         }
     }
 
-    private final class Held implements KeptFile {
+    /** A file in {@code kept/}. */
+    private final class Durable implements PendingFile {
         private final Kept file;
         private final FilePath path;
         private final Sha256 sha256;
         private final long sizeBytes;
         private boolean closed;
 
-        Held(Kept file, FilePath path, Sha256 sha256, long sizeBytes) {
+        Durable(Kept file, FilePath path, Sha256 sha256, long sizeBytes) {
             this.file = file;
             this.path = path;
             this.sha256 = sha256;
@@ -338,7 +339,7 @@ final class Puts {
         /** True if the file counts as a put. */
         private boolean isCounted;
 
-        private @Nullable KeptFile result;
+        private @Nullable PendingFile result;
         private @Nullable StorageException failure;
 
         Placing(FilePath path) {
@@ -416,9 +417,9 @@ final class Puts {
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
                 throw changed();
             }
-            digests.keep(hashed.digests());
+            digests.save(hashed.digests());
             Kept file = isUnwritten ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
-            result = new Held(file, path, content, hashed.digests().sizeBytes());
+            result = new Durable(file, path, content, hashed.digests().sizeBytes());
         }
 
         private StorageException changed() {
@@ -451,7 +452,7 @@ final class Puts {
     }
 
     /** See {@link LocalFiles#keepDeleted}. */
-    KeptFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
+    PendingFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
         FileEntry entry = deleted.entry();
         beginPut(mostPuts);
         String name = Names.of(entry);

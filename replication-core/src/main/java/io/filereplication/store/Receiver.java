@@ -202,7 +202,7 @@ final class Receiver {
             }
             try (Disk.Writer written = out()) {
                 FileStamp stamp = written.sync();
-                digests.keep(found);
+                digests.save(found);
                 whole = kept.add(name, name, entry.path(), stamp);
                 wholeDigests = found;
             } catch (StorageException e) {

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * second attempt to open the lock file would therefore release the first lock.
  */
 final class RootLock implements AutoCloseable {
-    private static final Set<FileIdentity> HELD_HERE = ConcurrentHashMap.newKeySet();
+    private static final Set<FileIdentity> LOCKED_HERE = ConcurrentHashMap.newKeySet();
 
     private final FileIdentity root;
     private final FileChannel lockFile;
@@ -32,7 +32,7 @@ final class RootLock implements AutoCloseable {
 
     /** Locks {@code root} with {@code lockFile}. The root is identified by its inode, not by its path. Returns null if the root is already locked. */
     static @Nullable RootLock take(FileIdentity root, Path lockFile) throws IOException {
-        if (!HELD_HERE.add(root)) {
+        if (!LOCKED_HERE.add(root)) {
             return null;
         }
         RootLock taken = null;
@@ -42,7 +42,7 @@ final class RootLock implements AutoCloseable {
             return taken;
         } finally {
             if (taken == null) {
-                HELD_HERE.remove(root);
+                LOCKED_HERE.remove(root);
             }
         }
     }
@@ -76,7 +76,7 @@ final class RootLock implements AutoCloseable {
             // The operating system releases the lock at the latest when the process ends.
             return;
         } finally {
-            HELD_HERE.remove(root);
+            LOCKED_HERE.remove(root);
         }
     }
 }

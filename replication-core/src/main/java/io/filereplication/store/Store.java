@@ -178,7 +178,7 @@ public final class Store implements LocalFiles {
         kept.all()
                 .forEach(file -> wanted.add(file.name()
                         .substring(0, Math.min(2 * Sha256.BYTES, file.name().length()))));
-        digests.keepOnly(wanted);
+        digests.retainOnly(wanted);
     }
 
     // Published files.
@@ -303,8 +303,8 @@ public final class Store implements LocalFiles {
     private void list(String above, String prefix, boolean isOtherHistory, Found each) throws StorageException {
         for (String last : disk.list(above)) {
             String name = above.isEmpty() ? last : above + "/" + last;
-            boolean mayHold = prefix.startsWith(name + "/") || name.startsWith(prefix);
-            Seen seen = mayHold && !name.equals(Names.OWN) ? disk.look(name) : null;
+            boolean mayMatch = prefix.startsWith(name + "/") || name.startsWith(prefix);
+            Seen seen = mayMatch && !name.equals(Names.OWN) ? disk.look(name) : null;
             if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
                 list(name, prefix, isOtherHistory, each);
             } else if (seen != null && name.startsWith(prefix)) {
@@ -541,7 +541,7 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public KeptFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
+    public PendingFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
         return puts.keepDeleted(deleted);
     }
 
@@ -569,7 +569,7 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void keepScrub(String progress) throws StorageException {
+    public void recordScrub(String progress) throws StorageException {
         switching.lock();
         try {
             note(Map.of(Note.SCRUB, progress));

@@ -4,7 +4,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Reads one packet. A packet holds one or more whole messages in one or more buffers. Used by one thread. */
+/** Reads one packet. A packet contains one or more whole messages in one or more buffers. Used by one thread. */
 public final class PacketReader {
     private final List<ByteBuffer> buffers;
     private int current;

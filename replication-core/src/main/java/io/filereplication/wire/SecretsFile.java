@@ -41,7 +41,7 @@ final class SecretsFile {
 
     private final LongSupplier nanoTime;
     private final AtomicLong lookAgainAt;
-    /** Holds the secrets and the file's attributes in one reference, so that readers never see a mixture of two versions. */
+    /** The secrets and the file's attributes in one reference, so that readers never see a mixture of two versions. */
     private volatile Used used;
     /** The last logged error about an unreadable change. Null once the file can be read. */
     private volatile @Nullable Complaint complaint;

@@ -57,7 +57,7 @@ public final class ServerSessions {
     /**
      * Creates the table without sessions.
      *
-     * @param members the nodes whose proven sessions are kept
+     * @param members the nodes whose sessions can become proven
      * @param nanoTime a monotonic clock
      * @param random cryptographically strong and thread-safe
      */

@@ -14,8 +14,8 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.MemoryDisk;
+import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -271,7 +271,7 @@ class PullerOutcomesTest {
         assertThat(deleted).hasSize(300);
         for (DeletedFile file : deleted) {
             FilePath path = file.entry().path();
-            try (KeptFile kept = node.files.files().keepDeleted(file)) {
+            try (PendingFile kept = node.files.files().keepDeleted(file)) {
                 assertThat(kept.sha256()).isEqualTo(file.entry().sha256());
                 FileEntry again = node.manifest.register(
                         path, content("content " + path.value().substring(1)), SELF);

@@ -12,7 +12,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.store.KeptFile;
+import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -215,10 +215,10 @@ class PullerPromisesTest {
     void aPutOfWhatOthersHaveRegisteredAndIsNotWantedHereLeavesNothingBehind() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
             picky.started();
-            KeptFile lost = picky.files.put(PATH, CONTENT);
+            PendingFile lost = picky.files.put(PATH, CONTENT);
             FileEntry theirs = picky.manifest.register(PATH, CONTENT, A);
             FileEntry own = picky.manifest.register(FilePath.of("own"), CONTENT, SELF);
-            KeptFile won = picky.files.put(own.path(), CONTENT);
+            PendingFile won = picky.files.put(own.path(), CONTENT);
             picky.run();
             assertThat(picky.puller.wants(theirs)).isFalse();
             assertThat(picky.puller.wants(own)).isTrue();

@@ -125,8 +125,8 @@ class ScrubTest {
     @Test
     void progressThatCannotBeKeptOrUnderstoodStopsNoScrub() throws StorageException {
         has(1);
-        node.files.files().keepScrub("something of a later build");
-        node.files.failures.put("keepScrub", new StorageException("expected by the test"));
+        node.files.files().recordScrub("something of a later build");
+        node.files.failures.put("recordScrub", new StorageException("expected by the test"));
         node.started();
         node.advance(Duration.ofDays(1));
         assertThat(node.files.verified).containsExactlyElementsOf(versions);

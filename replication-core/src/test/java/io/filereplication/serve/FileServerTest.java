@@ -14,8 +14,8 @@ import io.filereplication.StorageException.Kind;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.loopback.SteppedScheduler;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.MemoryDisk;
+import io.filereplication.store.PendingFile;
 import io.filereplication.testing.WatchedStore;
 import io.filereplication.wire.AnswerMessage;
 import io.filereplication.wire.ClientHandshake;
@@ -200,7 +200,7 @@ class FileServerTest {
             assertSent(published, small);
 
             assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(put, 0, 100));
-            try (KeptFile kept = store.put(put.path(), small)) {
+            try (PendingFile kept = store.put(put.path(), small)) {
                 assertThat(kept.sha256()).isEqualTo(put.sha256());
                 assertSent(put, small);
             }

@@ -11,8 +11,8 @@ import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerStats;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.MemoryDisk;
+import io.filereplication.store.PendingFile;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -115,7 +115,7 @@ final class Checks {
     }
 
     /** A file was registered. If puts wait for a majority, more than half of {@code voters} have its bytes. */
-    void registered(KeptFile file, Set<NodeId> voters) {
+    void registered(PendingFile file, Set<NodeId> voters) {
         if (world.copies() == 1) {
             return;
         }

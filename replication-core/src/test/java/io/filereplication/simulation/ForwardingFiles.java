@@ -5,9 +5,9 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PartialFile;
+import io.filereplication.store.PendingFile;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PutFile;
 import java.nio.file.Path;
@@ -166,7 +166,7 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public KeptFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException {
+    public PendingFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException {
         return files.keepDeleted(file);
     }
 
@@ -176,8 +176,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void keepScrub(String progress) throws StorageException {
-        files.keepScrub(progress);
+    public void recordScrub(String progress) throws StorageException {
+        files.recordScrub(progress);
     }
 
     @Override

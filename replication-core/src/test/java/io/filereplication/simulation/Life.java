@@ -27,8 +27,8 @@ import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
@@ -383,7 +383,7 @@ final class Life {
             return;
         }
         putting++;
-        List<KeptFile> files = new ArrayList<>();
+        List<PendingFile> files = new ArrayList<>();
         try {
             for (Map.Entry<FilePath, byte[]> each : puts.entrySet()) {
                 try (PutFile put = files().beginPut(each.getKey(), each.getValue().length)) {
@@ -401,7 +401,7 @@ final class Life {
                 files.forEach(this::letGo);
                 return;
             }
-            for (KeptFile file : files) {
+            for (PendingFile file : files) {
                 file.sync();
             }
             Instant createdAt = Instant.ofEpochMilli(node.wallClockMillis());
@@ -454,7 +454,7 @@ final class Life {
 
     /** Makes a file durable that is to be registered. */
     private interface Keep {
-        KeptFile keep() throws StorageException, InterruptedException;
+        PendingFile keep() throws StorageException, InterruptedException;
     }
 
     private void keepAndRegister(long proposalNanos, Keep how) {
@@ -474,7 +474,7 @@ final class Life {
     }
 
     /** Until the outcome is known here nobody else may decide about the bytes, not even while the node closes. */
-    private void register(KeptFile file, long proposalNanos) throws StorageException {
+    private void register(PendingFile file, long proposalNanos) throws StorageException {
         if (!awaitSession()) {
             letGo(file);
         }
@@ -506,7 +506,7 @@ final class Life {
     }
 
     /** Null when that has no effect, or when the file that lay there had rotted: the book cannot know it. */
-    private @Nullable FileEntry commit(KeptFile file, long round, Set<NodeId> voters, Instant createdAt) {
+    private @Nullable FileEntry commit(PendingFile file, long round, Set<NodeId> voters, Instant createdAt) {
         FileEntry entry =
                 world.book().knows(file.sha256()) ? world.commit(file, round, node.id(), process, createdAt) : null;
         if (entry != null) {
@@ -517,7 +517,7 @@ final class Life {
     }
 
     /** Has a majority of the members hold the files. Returns the round in which they do, or -1. Blocks. */
-    private long hold(List<KeptFile> toHold) {
+    private long hold(List<PendingFile> toHold) {
         Holders asked = holders;
         if (asked == null || !world.variant().asksHolders()) {
             return manifest.round();
@@ -546,7 +546,7 @@ final class Life {
         return manifest.appliedIndex() >= index;
     }
 
-    private void letGo(KeptFile file) {
+    private void letGo(PendingFile file) {
         kernel.current().errand = new Errand(List.of(file.path()), kernel.steps());
         file.close();
     }

@@ -5,7 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.pull.PullProbe;
-import io.filereplication.store.KeptFile;
+import io.filereplication.store.PendingFile;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -167,21 +167,21 @@ final class World {
 
     /** Registers a put by {@code process} of {@code origin}; null when that has no effect. */
     @Nullable
-    FileEntry commit(KeptFile file, long round, NodeId origin, SimulatedProcess process, Instant now) {
+    FileEntry commit(PendingFile file, long round, NodeId origin, SimulatedProcess process, Instant now) {
         FileEntry entry = log.register(contentOf(file), round, origin, process, now);
         kernel.note("commit", log.lastIndex());
         kernel.signal(log.grew);
         return entry;
     }
 
-    private static ReplicatedLog.Content contentOf(KeptFile file) {
+    private static ReplicatedLog.Content contentOf(PendingFile file) {
         return new ReplicatedLog.Content(file.path(), file.sha256(), file.sizeBytes());
     }
 
     /** Changes several paths in one entry; returns the last registered file, or null if that has no effect. */
     @Nullable
     FileEntry commit(
-            List<KeptFile> puts,
+            List<PendingFile> puts,
             Collection<FilePath> deletes,
             long round,
             NodeId origin,

@@ -117,7 +117,7 @@ final class CollectorTest {
         disk = disk.losePower();
         start();
         assertCanBeRestored(file);
-        try (KeptFile restored = store.keepDeleted(store.deleted("").get(0))) {
+        try (PendingFile restored = store.keepDeleted(store.deleted("").get(0))) {
             assertThat(restored.sha256()).isEqualTo(file.sha256());
         }
         fixture.now = fixture.now.plus(Duration.ofDays(2));
@@ -252,7 +252,7 @@ final class CollectorTest {
     /** Lesson 34: the put of this process is neither registered nor refused yet. */
     @Test
     void sparesTheBytesOfAPutThatIsNotDecided() throws Exception {
-        KeptFile put = put(store, "a", CONTENT);
+        PendingFile put = put(store, "a", CONTENT);
         fixture.manifest.round(9);
         store.collect();
         assertThat(isKept()).isTrue();
@@ -265,7 +265,7 @@ final class CollectorTest {
     void sparesTheCopyOfAFileThatIsLosingItsPath() throws Exception {
         FileEntry again = entry("a", CONTENT, 3);
         fixture.pull(store, "a", CONTENT, 1);
-        KeptFile put = put(store, "a", CONTENT);
+        PendingFile put = put(store, "a", CONTENT);
         fixture.manifest.delete(A, 2);
         disk.watch(new MemoryDisk.Watcher() {
             @Override

@@ -278,7 +278,7 @@ final class LocalDiskTest extends DiskContract {
         try (Store store = fixture.start(disk())) {
             for (int i = 0; i < 3; i++) {
                 Thread.currentThread().interrupt();
-                store.keepScrub("at " + i);
+                store.recordScrub("at " + i);
                 assertThat(Thread.interrupted()).isTrue();
             }
         }

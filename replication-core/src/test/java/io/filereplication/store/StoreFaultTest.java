@@ -357,7 +357,7 @@ final class StoreFaultTest {
         Store store = fixture.start(disk);
         FileEntry entry = entry("a", ONE, 1, SELF);
         whoseFsyncFails(disk, () -> store.keepPlaced(entry.path()));
-        try (KeptFile copy = store.keepPlaced(entry.path())) {
+        try (PendingFile copy = store.keepPlaced(entry.path())) {
             assertThat(copy.sha256()).isEqualTo(entry.sha256());
             fixture.manifest.register(entry);
         }
@@ -479,7 +479,7 @@ final class StoreFaultTest {
         Store store = fixture.start(disk);
         try (PutFile put = store.beginPut(A, 0)) {
             put.write(ByteBuffer.wrap(ONE));
-            KeptFile file = put.finish();
+            PendingFile file = put.finish();
             disk.failWhen(Kind.FAILED, step -> step.startsWith("sync"));
             assertThatThrownBy(file::sync).isInstanceOf(StorageException.class);
             disk.failWhen(Kind.FAILED, step -> false);

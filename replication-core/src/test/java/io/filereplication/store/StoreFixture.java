@@ -146,11 +146,11 @@ final class StoreFixture {
         return entry;
     }
 
-    static KeptFile put(LocalFiles files, String path, byte[] content) throws StorageException {
+    static PendingFile put(LocalFiles files, String path, byte[] content) throws StorageException {
         try (PutFile put = files.beginPut(FilePath.of(path), content.length)) {
             put.write(ByteBuffer.wrap(content, 0, content.length / 2));
             put.write(ByteBuffer.wrap(content, content.length / 2, content.length - content.length / 2));
-            KeptFile file = put.finish();
+            PendingFile file = put.finish();
             file.sync();
             return file;
         }

@@ -205,9 +205,9 @@ final class StoreTest {
     /** An operator may delete kept files to free space. A put of the same content must write a new file. */
     @Test
     void aKeptFileThatSomebodyHasDeletedIsWrittenAgain() throws Exception {
-        try (KeptFile first = StoreFixture.put(store, A.value(), ONE)) {
+        try (PendingFile first = StoreFixture.put(store, A.value(), ONE)) {
             disk.delete(Names.KEPT + "/" + Names.of(A, first.sha256()));
-            try (KeptFile second = StoreFixture.put(store, A.value(), ONE)) {
+            try (PendingFile second = StoreFixture.put(store, A.value(), ONE)) {
                 assertThat(kept()).containsExactly(Names.of(A, second.sha256()));
             }
         }
@@ -349,7 +349,7 @@ final class StoreTest {
         assertThat(disk.published()).isEmpty();
         assertThat(kept()).hasSize(3);
         disk.place(A, LARGE);
-        try (KeptFile placed = store.keepPlaced(A)) {
+        try (PendingFile placed = store.keepPlaced(A)) {
             fixture.manifest.register(entry("d/a", LARGE, 4, SELF));
             assertThat(publish(store, entry("d/a", LARGE, 4, SELF), LARGE).result())
                     .isEqualTo(Result.PUBLISHED);
@@ -493,7 +493,7 @@ final class StoreTest {
         assertThat(deleted.get(0).entry()).isEqualTo(entry);
         fixture.manifest.round(2);
         store.collect();
-        try (KeptFile file = store.keepDeleted(deleted.get(0))) {
+        try (PendingFile file = store.keepDeleted(deleted.get(0))) {
             assertThat(file.sha256()).isEqualTo(entry.sha256());
             FileEntry again = entry("d/a", LARGE, 3, SELF);
             fixture.manifest.register(again);
@@ -520,7 +520,7 @@ final class StoreTest {
     @Test
     void aPutLeavesThePublishedFileAloneUntilItIsRegistered() throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
-        try (KeptFile put = put(store, "d/a", TWO)) {
+        try (PendingFile put = put(store, "d/a", TWO)) {
             store.collect();
             assertThat(served(store, first)).isEqualTo(ONE);
             FileEntry second = entry("d/a", TWO, 2, SELF);
@@ -543,7 +543,7 @@ final class StoreTest {
         FileEntry entry = entry("d/a", TWO, 1, SELF);
         try (PutFile put = store.beginPut(A, TWO.length)) {
             put.write(ByteBuffer.wrap(TWO));
-            try (KeptFile file = put.finish()) {
+            try (PendingFile file = put.finish()) {
                 assertThat(served(store, entry)).isEqualTo(TWO);
                 assertThat(store.isKept(entry)).isFalse();
                 assertThat(store.hold(List.of(entry))).containsExactly(-1L);
@@ -580,7 +580,7 @@ final class StoreTest {
 
     @Test
     void refusesMorePutsThanMayBeUnderWay() throws Exception {
-        List<KeptFile> puts = new ArrayList<>();
+        List<PendingFile> puts = new ArrayList<>();
         store.close();
         disk = disk.kill();
         store = Store.open(disk, host(StoreFixture.GROUP), 2);
@@ -611,7 +611,7 @@ final class StoreTest {
         disk.place(A, LARGE);
         long inode = disk.look("d/a").stamp().inode();
         FileEntry entry = entry("d/a", LARGE, 1, SELF);
-        try (KeptFile file = store.keepPlaced(A)) {
+        try (PendingFile file = store.keepPlaced(A)) {
             assertThat(file.sha256()).isEqualTo(entry.sha256());
             fixture.manifest.register(entry);
             assertThat(publish(store, entry, LARGE).result()).isEqualTo(Result.PUBLISHED);
@@ -626,7 +626,7 @@ final class StoreTest {
     @Test
     void aFileThatIsBeingRegisteredWhereItLiesIsNeverLost() throws Exception {
         disk.place(A, TWO);
-        try (KeptFile file = store.keepPlaced(A)) {
+        try (PendingFile file = store.keepPlaced(A)) {
             pull("d/a", ONE, 1);
             fixture.manifest.delete(A, 2);
             remove(A);

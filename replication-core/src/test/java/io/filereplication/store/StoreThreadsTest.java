@@ -73,7 +73,7 @@ final class StoreThreadsTest {
                 FileEntry entry = entry("d" + i % 3 + "/" + thread + "-" + i, content, 1 + thread * FILES + i);
                 fixture.manifest.register(entry);
                 if (i % 3 == 0) {
-                    KeptFile file = put(store, entry.path().value(), content);
+                    PendingFile file = put(store, entry.path().value(), content);
                     assertThat(publish(store, entry, content).result()).isEqualTo(Result.PUBLISHED);
                     file.close();
                 } else {

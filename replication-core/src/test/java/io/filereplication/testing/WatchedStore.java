@@ -8,10 +8,10 @@ import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
-import io.filereplication.store.KeptFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.MemoryDisk;
 import io.filereplication.store.PartialFile;
+import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
@@ -49,7 +49,7 @@ public final class WatchedStore implements AutoCloseable {
     private final MapManifest manifest;
     private final Store store;
     private final LocalFiles files;
-    private final List<KeptFile> puts = new ArrayList<>();
+    private final List<PendingFile> puts = new ArrayList<>();
 
     /** Opens the store on {@code disk}, like a new process. */
     public WatchedStore(
@@ -142,11 +142,11 @@ public final class WatchedStore implements AutoCloseable {
     }
 
     /** Puts a file without registering it. The file is kept until it or this store is closed. */
-    public KeptFile put(FilePath path, byte[] content) {
+    public PendingFile put(FilePath path, byte[] content) {
         return possible(() -> {
             try (PutFile put = store.beginPut(path, content.length)) {
                 put.write(ByteBuffer.wrap(content));
-                KeptFile kept = put.finish();
+                PendingFile kept = put.finish();
                 kept.sync();
                 puts.add(kept);
                 return kept;
@@ -194,7 +194,7 @@ public final class WatchedStore implements AutoCloseable {
     /** Closes the store and checks that nothing on the disk is open. Idempotent. */
     @Override
     public void close() {
-        puts.forEach(KeptFile::close);
+        puts.forEach(PendingFile::close);
         store.close();
         disk.assertNothingOpen();
     }

@@ -55,7 +55,7 @@ final class ControlServer implements AutoCloseable {
     /** Handles a connection until it ends. */
     @FunctionalInterface
     interface Commands {
-        void hold(SocketChannel connection) throws IOException;
+        void answer(SocketChannel connection) throws IOException;
     }
 
     private ControlServer(
@@ -86,7 +86,7 @@ final class ControlServer implements AutoCloseable {
     static ControlServer listen(Path path, Requests requests) throws CommandFailure, IOException {
         Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
         String name = requests + ": control socket " + path;
-        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).hold(requests));
+        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).answer(requests));
     }
 
     /**
@@ -199,7 +199,7 @@ final class ControlServer implements AutoCloseable {
 
     private void serve(SocketChannel connection) {
         try (connection) {
-            commands.hold(connection);
+            commands.answer(connection);
         } catch (IOException e) {
             LOG.debug("{}: a connection to a command broke", this, e);
         } finally {

@@ -42,7 +42,7 @@ final class Conversation {
     }
 
     /** Handles one request after another, until a request fails or the command closes the connection. */
-    void hold(Requests requests) throws IOException {
+    void answer(Requests requests) throws IOException {
         Scheduler.Cancellable guard = scheduler.schedule(IDLE_LIMIT, this::hangUp);
         try {
             channel.greet();

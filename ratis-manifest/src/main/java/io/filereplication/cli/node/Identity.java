@@ -76,7 +76,7 @@ final class Identity {
     }
 
     /** Returns the id that an earlier start has made, or null. {@code log} is the group's Raft directory. */
-    static @Nullable String kept(Path log) throws CommandFailure {
+    static @Nullable String stored(Path log) throws CommandFailure {
         Path file = log.resolve(FILE_NAME);
         try {
             return Files.readString(file).strip();

@@ -292,10 +292,10 @@ public record NodeSettings(
                             + " must have the name of this machine, " + String.join(", ", names));
         }
         PeerText.requireTwoPorts(listed);
-        String kept = Identity.kept(log);
-        return kept == null
+        String stored = Identity.stored(log);
+        return stored == null
                 ? listed
-                : RaftPeer.newBuilder(listed).setId(PeerText.id(kept).value()).build();
+                : RaftPeer.newBuilder(listed).setId(PeerText.id(stored).value()).build();
     }
 
     private static RaftPeer self(String typed, List<RaftPeer> peers) throws CommandFailure {

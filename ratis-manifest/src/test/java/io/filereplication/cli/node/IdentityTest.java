@@ -35,12 +35,12 @@ class IdentityTest {
 
     @Test
     void aNewIdBeginsWithTheOldOneAndIsKept() throws Exception {
-        assertThat(Identity.kept(log)).isNull();
+        assertThat(Identity.stored(log)).isNull();
 
         String first = Identity.renew(log, "n1");
 
         assertThat(first).matches("n1-[a-z0-9]{5}");
-        assertThat(Identity.kept(log)).isEqualTo(first);
+        assertThat(Identity.stored(log)).isEqualTo(first);
         assertThat(Identity.renew(log, "n1")).isNotEqualTo(first);
         assertThat(log).isDirectoryNotContaining(file -> file.toString().endsWith(".new"));
     }

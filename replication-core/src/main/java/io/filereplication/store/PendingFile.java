@@ -5,7 +5,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 
 /** A whole file that this process is registering. Peers can fetch it. The file is not deleted before it is closed. */
-public interface KeptFile extends AutoCloseable {
+public interface PendingFile extends AutoCloseable {
     FilePath path();
 
     Sha256 sha256();
@@ -13,7 +13,7 @@ public interface KeptFile extends AutoCloseable {
     long sizeBytes();
 
     /**
-     * Makes the file durable. Call this before the registration. Blocks. If it fails, the bytes are deleted, and the file can only be closed.
+     * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are deleted, and the file can only be closed.
      * Without effect after the first success.
      */
     default void sync() throws StorageException {}
