@@ -335,7 +335,7 @@ final class BrokenFiles {
 
     /** No fsync of the names of received files before they get their paths. */
     static Variant doesNotSyncReceivedNames() {
-        return withoutSyncOf("/partial$");
+        return withoutSyncOf("/kept$");
     }
 
     /** No fsync of the journal before names change. */

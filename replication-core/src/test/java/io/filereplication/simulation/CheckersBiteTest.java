@@ -213,7 +213,7 @@ final class CheckersBiteTest {
                     "too much",
                     44),
             new Bug(
-                    "(store) a file gets its path before its name in partial/ is durable",
+                    "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
                     285),
