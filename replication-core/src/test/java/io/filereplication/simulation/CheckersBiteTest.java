@@ -216,7 +216,7 @@ final class CheckersBiteTest {
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    285),
+                    75),
             new Bug(
                     "61: the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
