@@ -101,7 +101,7 @@ class PublishedJarsIT {
 
     private static JarFile jar(String module, String ending) throws IOException {
         Pattern name = Pattern.compile(module + "-[0-9.]+(-SNAPSHOT)?" + Pattern.quote(ending));
-        try (Stream<Path> files = Files.list(Documents.root().resolve(module + "/target"))) {
+        try (Stream<Path> files = Files.list(Path.of("..").resolve(module + "/target"))) {
             return new JarFile(files.filter(
                             file -> name.matcher(file.getFileName().toString()).matches())
                     .findFirst()

@@ -121,6 +121,8 @@ class NetworkNamespaceIT {
                         namespace,
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-Xmx512m",
+                        "-XX:TieredStopAtLevel=1",
+                        "-XX:+UseSerialGC",
                         "-cp",
                         System.getProperty("java.class.path"),
                         NamespacedNode.class.getName(),

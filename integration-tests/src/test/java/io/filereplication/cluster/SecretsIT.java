@@ -155,6 +155,8 @@ class SecretsIT {
         Process process = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-Xmx512m",
+                        "-XX:TieredStopAtLevel=1",
+                        "-XX:+UseSerialGC",
                         "-Dorg.slf4j.simpleLogger.defaultLogLevel=trace",
                         "-Dorg.slf4j.simpleLogger.log.io.filereplication=trace",
                         "-cp",

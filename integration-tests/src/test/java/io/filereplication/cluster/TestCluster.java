@@ -11,6 +11,7 @@ import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
@@ -228,15 +229,18 @@ final class TestCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until all running nodes have the same manifest, exactly these files on disk, the right checksums, and no partial files.
+     * Waits until all running nodes have the same manifest, exactly these files on disk, the right bytes, and no partial files.
      */
     void assertConverged(Map<String, byte[]> expected) {
+        Map<String, String> digests = digests(expected);
+        Map<String, ByteBuffer> contents = new TreeMap<>();
+        expected.forEach((path, content) -> contents.put(path, ByteBuffer.wrap(content)));
         running.keySet()
                 .forEach(number -> await("node " + number + " converges")
                         .atMost(PATIENCE)
                         .untilAsserted(() -> {
-                            assertThat(manifest(number)).isEqualTo(digests(expected));
-                            assertThat(filesOnDisk(number)).isEqualTo(digests(expected));
+                            assertThat(manifest(number)).isEqualTo(digests);
+                            assertThat(filesOnDisk(number)).isEqualTo(contents);
                             assertThat(node(number).group().fullyCaughtUp()).isTrue();
                         }));
         running.keySet()
@@ -264,10 +268,10 @@ final class TestCluster implements AutoCloseable {
         return digests;
     }
 
-    /** Published files below the storage root, with their checksums. */
-    Map<String, String> filesOnDisk(int number) {
+    /** Published files below the storage root, with their bytes. */
+    Map<String, ByteBuffer> filesOnDisk(int number) {
         Path root = storageRoot(number);
-        Map<String, String> digests = new TreeMap<>();
+        Map<String, ByteBuffer> contents = new TreeMap<>();
         try {
             Files.walkFileTree(root, new SimpleFileVisitor<>() {
                 @Override
@@ -279,7 +283,7 @@ final class TestCluster implements AutoCloseable {
 
                 @Override
                 public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
-                    digests.put(root.relativize(file).toString(), sha256(Files.readAllBytes(file)));
+                    contents.put(root.relativize(file).toString(), ByteBuffer.wrap(Files.readAllBytes(file)));
                     return FileVisitResult.CONTINUE;
                 }
             });
@@ -288,7 +292,7 @@ final class TestCluster implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        return digests;
+        return contents;
     }
 
     private static List<Path> children(Path directory) {

@@ -1,5 +1,6 @@
 package io.filereplication.commands;
 
+import io.filereplication.cluster.FreePorts;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -16,21 +17,14 @@ import java.util.List;
 final class ClassArchive {
     private ClassArchive() {}
 
-    /** Returns Java's options for processes that run {@code jar}. Returns none while another process makes the archive. */
-    static List<String> options(Path jar) throws IOException, InterruptedException {
+    /** Returns Java's options for processes that run {@code jar}. Waits while another process makes the archive. */
+    static synchronized List<String> options(Path jar) throws IOException, InterruptedException {
         Path archive = jar.resolveSibling("node-classes.jsa");
-        if (!isNewer(archive, jar)) {
-            try (FileChannel channel = FileChannel.open(
-                            jar.resolveSibling("node-classes.lock"),
-                            StandardOpenOption.CREATE,
-                            StandardOpenOption.WRITE);
-                    FileLock lock = channel.tryLock()) {
-                if (lock == null) {
-                    return List.of();
-                }
-                if (!isNewer(archive, jar)) {
-                    write(archive);
-                }
+        try (FileChannel channel = FileChannel.open(
+                        jar.resolveSibling("node-classes.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+                FileLock lock = channel.lock()) {
+            if (!isNewer(archive, jar)) {
+                write(archive);
             }
         }
         // Java archives no classes of directories. The file is empty then.
@@ -42,13 +36,25 @@ final class ClassArchive {
                 && Files.getLastModifiedTime(archive).compareTo(Files.getLastModifiedTime(jar)) > 0;
     }
 
-    /** Runs a node, which writes the classes that it has used when it ends. */
+    /** Runs two nodes. One writes the classes that it has used when it ends. */
     private static void write(Path archive) throws IOException, InterruptedException {
         Path home = Files.createTempDirectory("node-classes");
         Path written = home.resolve("archive");
-        try (Commands commands = new Commands(home, List.of("-XX:ArchiveClassesAtExit=" + written))) {
-            commands.startAll("n1");
-            commands.on("n1", "put", home.resolve("secret").toString(), "file").succeeds();
+        try (Commands commands = new Commands(home, List.of())) {
+            commands.start("n2", "--peer", commands.peer("n1"), "--peer", commands.peer("n2"));
+            commands.javaOption("-XX:ArchiveClassesAtExit=" + written);
+            commands.start(
+                    "n1",
+                    "--peer",
+                    commands.peer("n1"),
+                    "--peer",
+                    commands.peer("n2"),
+                    "--http",
+                    "127.0.0.1:" + FreePorts.next());
+            for (String id : List.of("n1", "n2")) {
+                commands.awaitWell(id);
+                commands.on(id, "put", home.resolve("secret").toString(), id).succeeds();
+            }
             commands.stop("n1");
             if (!Files.exists(written)) {
                 Files.createFile(written);

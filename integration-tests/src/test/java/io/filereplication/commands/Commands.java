@@ -68,6 +68,13 @@ public final class Commands implements AutoCloseable {
         run("secret", "generate", home.resolve("secret").toString()).succeeds();
     }
 
+    /** The command-line jar of this build. The {@link ClassArchive} lies beside it. */
+    public static Path archivedJar() throws IOException, InterruptedException {
+        Path jar = builtJar();
+        ClassArchive.options(jar);
+        return jar;
+    }
+
     private static Path builtJar() throws IOException {
         try (Stream<Path> files = Files.list(Path.of("../ratis-manifest/target"))) {
             return files.filter(file -> file.toString().endsWith("-cli.jar"))

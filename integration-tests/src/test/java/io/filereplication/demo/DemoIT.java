@@ -3,13 +3,12 @@ package io.filereplication.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.CommandServer;
+import io.filereplication.commands.Commands;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -35,17 +34,9 @@ class DemoIT {
         CommandServer.endAll(programs);
     }
 
-    private static Path jar() throws IOException {
-        try (Stream<Path> built = Files.list(Path.of("../ratis-manifest/target"))) {
-            return built.filter(file -> file.toString().endsWith("-cli.jar"))
-                    .findFirst()
-                    .orElseThrow();
-        }
-    }
-
     @Test
     void everyQueryOverAViewIsRightWhileFilesAreMergedAndANodeIsKilled() throws Exception {
-        boolean isRight = new Demo(out, 6, 1).run(java, jar());
+        boolean isRight = new Demo(out, 6, 1).run(java, Commands.archivedJar());
 
         assertThat(said.toString(StandardCharsets.UTF_8)).contains("The demo ended well");
         assertThat(isRight).isTrue();
@@ -53,7 +44,7 @@ class DemoIT {
 
     @Test
     void noFileIsLostWhenItsOriginLosesItsDiskAtOnce() throws Exception {
-        assertThat(new Losses(out).run(java, jar(), 4, 3))
+        assertThat(new Losses(out).run(java, Commands.archivedJar(), 4, 3))
                 .as(said.toString(StandardCharsets.UTF_8))
                 .isZero();
     }

@@ -23,6 +23,7 @@ final class Wired {
     static final NodeId SERVER = NodeId.of("n2");
     static final String CLUSTER = "c";
     static final byte[] SECRET = bytes(32, 1);
+    private static final SessionKeys KEYS = keys(10);
 
     final AtomicLong now = new AtomicLong(99);
     final Credentials client = credentials(CLIENT);
@@ -93,11 +94,11 @@ final class Wired {
     }
 
     static AnswerSealer sealer(long counter) {
-        return new AnswerSealer(1, new SessionId(5, 6), counter, keys(10));
+        return new AnswerSealer(1, new SessionId(5, 6), counter, KEYS);
     }
 
     static AnswerReader reader(long counter, List<WantedRange> items) {
-        return new AnswerReader(1, new SessionId(5, 6), counter, keys(10), MessageKind.REQUEST, items.size(), items);
+        return new AnswerReader(1, new SessionId(5, 6), counter, KEYS, MessageKind.REQUEST, items.size(), items);
     }
 
     /** The requested files that {@link #answer} answers. */
@@ -134,7 +135,7 @@ final class Wired {
     static byte[] tagged(MessageKind kind, byte[] message) {
         ByteBuffer out =
                 ByteBuffer.allocate(message.length + Protocol.TAG_BYTES).put(message);
-        keys(10).tagger(kind).update(out, 0, message.length).finish(out);
+        KEYS.tagger(kind).update(out, 0, message.length).finish(out);
         return out.array();
     }
 

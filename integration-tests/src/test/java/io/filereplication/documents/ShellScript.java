@@ -1,9 +1,10 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.CommandServer;
 import io.filereplication.cluster.FreePorts;
+import io.filereplication.commands.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -93,18 +94,13 @@ final class ShellScript implements AutoCloseable {
     }
 
     /** Puts {@code fr} and its jar where they are in an installation. Returns the directory of {@code fr}. */
-    private Path install() throws IOException {
+    private Path install() throws IOException, InterruptedException {
         Path module = Documents.root().resolve("ratis-manifest");
         Path commands = Files.createDirectories(home.resolve("installation/bin"));
         Path libraries = Files.createDirectories(home.resolve("installation/lib"));
         Files.copy(
                 module.resolve("src/distribution/bin/fr"), commands.resolve("fr"), StandardCopyOption.COPY_ATTRIBUTES);
-        try (Stream<Path> built = Files.list(module.resolve("target"))) {
-            Path jar = built.filter(file -> file.toString().endsWith("-cli.jar"))
-                    .findFirst()
-                    .orElseThrow();
-            Files.copy(jar, libraries.resolve("file-replication.jar"));
-        }
+        Files.createSymbolicLink(libraries.resolve("file-replication.jar"), Commands.archivedJar());
         return commands;
     }
 

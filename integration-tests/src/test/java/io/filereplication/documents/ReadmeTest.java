@@ -1,4 +1,4 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -22,7 +22,7 @@ class ReadmeTest {
     private static final Pattern CODE = Pattern.compile("`([^`]+)`");
     private static final Pattern MAVEN = Pattern.compile("(?m)^ *mvn .*$");
     private static final Pattern OPTION =
-            Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)'?([A-Za-z-]+(?:,[A-Za-z-]+)*)");
+            Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z-]+(?:,[A-Za-z-]+)*)");
     private static final String BENCHMARKS =
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
     private static final Pattern FAILURE = Pattern.compile("^\\| (\\d+) \\| [^|]+ \\| ([^|]+) \\|$");
@@ -183,6 +183,7 @@ class ReadmeTest {
     @Test
     void mavenCommandsNameTestsProfilesModulesAndBenchmarksThatExist() throws Exception {
         String poms = Documents.read("pom.xml")
+                + Documents.read("static-checks.xml")
                 + Documents.read("replication-core/pom.xml")
                 + Documents.read("ratis-manifest/pom.xml")
                 + Documents.read("integration-tests/pom.xml");

@@ -1,4 +1,4 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,4 +1,4 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import java.net.URI;
 import java.nio.file.Path;
@@ -8,6 +8,7 @@ import java.util.Locale;
 import javax.tools.Diagnostic;
 import javax.tools.DiagnosticCollector;
 import javax.tools.JavaCompiler;
+import javax.tools.JavaFileManager;
 import javax.tools.JavaFileObject;
 import javax.tools.SimpleJavaFileObject;
 import javax.tools.ToolProvider;
@@ -70,11 +71,14 @@ final class Snippets {
             InputStream in;
             """;
 
+    private static final JavaCompiler COMPILER = ToolProvider.getSystemJavaCompiler();
+    /** All snippets share the open jars. To open them takes longer than to compile a snippet. */
+    private static final JavaFileManager FILES = COMPILER.getStandardFileManager(null, null, null);
+
     private Snippets() {}
 
     /** Compiles {@code block} into {@code output}. Returns the errors with their lines in the document. */
     static List<String> complaints(Documents.Block block, Path output) {
-        JavaCompiler compiler = ToolProvider.getSystemJavaCompiler();
         DiagnosticCollector<JavaFileObject> diagnostics = new DiagnosticCollector<>();
         boolean isFile = block.text().startsWith("import ");
         String before =
@@ -82,8 +86,8 @@ final class Snippets {
         String after = isFile ? "" : "\n}\n}\n";
         List<String> options =
                 List.of("-classpath", System.getProperty("java.class.path"), "-proc:none", "-d", output.toString());
-        boolean unused = compiler.getTask(
-                        null, null, diagnostics, options, null, List.of(new Source(before + block.text() + after)))
+        boolean unused = COMPILER.getTask(
+                        null, FILES, diagnostics, options, null, List.of(new Source(before + block.text() + after)))
                 .call();
         long linesBefore = before.lines().count();
         List<String> complaints = new ArrayList<>();

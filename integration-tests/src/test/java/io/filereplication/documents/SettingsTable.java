@@ -1,4 +1,4 @@
-package io.filereplication;
+package io.filereplication.documents;
 
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.IOException;
