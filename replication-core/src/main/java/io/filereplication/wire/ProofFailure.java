@@ -2,7 +2,10 @@ package io.filereplication.wire;
 
 import java.util.List;
 
-/** Why a message was not accepted as proof. Used for counters and the local log. The peer never learns the reason. */
+/**
+ * Why a message was not accepted as proof. Used for counters and the local log. The peer never learns the reason. Later versions may add
+ * reasons, so a {@code switch} needs a default case.
+ */
 public enum ProofFailure {
     /** The bytes are no message of the protocol, or of a kind that is not allowed here. */
     MALFORMED,

@@ -2,7 +2,10 @@ package io.filereplication.wire;
 
 import org.jspecify.annotations.Nullable;
 
-/** Why a server refuses a file or a whole request of a proven peer. The numbers are part of the protocol. */
+/**
+ * Why a server refuses a file or a whole request of a proven peer. The numbers are part of the protocol. Later versions may add codes, so a
+ * {@code switch} needs a default case.
+ */
 public enum RefusalCode {
     /** This node has no whole copy of the content. */
     FILE_NOT_HERE(1),
