@@ -18,6 +18,7 @@
   </licenses>
 
   <modules>
+    <module>static-checks.xml</module>
     <module>replication-core</module>
     <module>ratis-manifest</module>
     <module>integration-tests</module>
@@ -29,8 +30,6 @@
     <!-- A fixed time for all archive entries makes builds reproducible. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- The compiler stops at the first class with a warning. -Dmaven.compiler.failOnWarning=false lists all warnings. -->
-    <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
 
     <!-- run time -->
     <bouncycastle.version>1.86</bouncycastle.version>
@@ -82,22 +81,18 @@
     <surefire.timeout>1500</surefire.timeout>
     <failsafe.timeout>2400</failsafe.timeout>
 
-    <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. -->
+    <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. The static checks follow it too. -->
     <skipTests>false</skipTests>
     <skipITs>${skipTests}</skipITs>
+    <skipChecks>${skipTests}</skipChecks>
     <testCompile.skip>false</testCompile.skip>
+    <proto.directory>${project.basedir}/src/main/proto</proto.directory>
     <javadoc.doclint>all,-missing</javadoc.doclint>
 
     <!-- Set by the profile "coverage", just before the tests start. @{...} is evaluated after that. -->
     <coverage.argLine />
     <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time. -->
     <test.jvm>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</test.jvm>
-
-    <!-- Disabled warnings. processing: annotations without a processor. serial: only exceptions are serializable here, and nothing
-         serializes them. try: locks that a try block holds without using the variable. classfile: an annotation in Ratis's Gson. -->
-    <compiler.lint>-Xlint:all,-processing,-serial,-try,-classfile</compiler.lint>
-    <errorprone.flags>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-sources/.* -XepDisableWarningsInGeneratedCode</errorprone.flags>
-    <nullaway.flags>-Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.filereplication -XepOpt:NullAway:UnannotatedSubPackages=io\.filereplication\.(manifest|status|cli\.control)\.proto</nullaway.flags>
   </properties>
 
   <dependencyManagement>
@@ -300,6 +295,25 @@
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-antrun-plugin</artifactId>
           <version>${maven-antrun-plugin.version}</version>
+          <executions>
+            <execution>
+              <!-- Makes the generated classes use Ratis's relocated protobuf, like Ratis's own classes. Skips names that are already relocated. -->
+              <id>relocate-protobuf</id>
+              <phase>process-sources</phase>
+              <goals>
+                <goal>run</goal>
+              </goals>
+              <configuration>
+                <target>
+                  <replaceregexp flags="g" encoding="UTF-8">
+                    <fileset dir="${project.build.directory}/generated-sources/protobuf" includes="**/*.java" />
+                    <regexp pattern="(?&lt;!thirdparty\.)com\.google\.protobuf\." />
+                    <substitution expression="org.apache.ratis.thirdparty.com.google.protobuf." />
+                  </replaceregexp>
+                </target>
+              </configuration>
+            </execution>
+          </executions>
         </plugin>
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
@@ -321,51 +335,14 @@
           <artifactId>maven-compiler-plugin</artifactId>
           <version>${maven-compiler-plugin.version}</version>
           <configuration>
-            <annotationProcessorPaths>
-              <path>
-                <groupId>com.google.errorprone</groupId>
-                <artifactId>error_prone_core</artifactId>
-                <version>${errorprone.version}</version>
-              </path>
-              <path>
-                <groupId>com.uber.nullaway</groupId>
-                <artifactId>nullaway</artifactId>
-                <version>${nullaway.version}</version>
-              </path>
-            </annotationProcessorPaths>
-            <showWarnings>true</showWarnings>
+            <!-- The module static-checks reports the warnings. -->
+            <showWarnings>false</showWarnings>
           </configuration>
           <executions>
-            <execution>
-              <id>default-compile</id>
-              <configuration>
-                <compilerArgs>
-                  <arg>${compiler.lint}</arg>
-                  <arg>-Xdoclint:reference</arg>
-                  <arg>-Xmaxerrs</arg>
-                  <arg>1000</arg>
-                  <arg>-Xmaxwarns</arg>
-                  <arg>1000</arg>
-                  <arg>-XDcompilePolicy=simple</arg>
-                  <arg>--should-stop=ifError=FLOW</arg>
-                  <arg>${errorprone.flags} ${nullaway.flags}</arg>
-                </compilerArgs>
-              </configuration>
-            </execution>
             <execution>
               <id>default-testCompile</id>
               <configuration>
                 <skip>${testCompile.skip}</skip>
-                <compilerArgs>
-                  <arg>${compiler.lint}</arg>
-                  <arg>-Xmaxerrs</arg>
-                  <arg>1000</arg>
-                  <arg>-Xmaxwarns</arg>
-                  <arg>1000</arg>
-                  <arg>-XDcompilePolicy=simple</arg>
-                  <arg>--should-stop=ifError=FLOW</arg>
-                  <arg>${errorprone.flags} -Xep:NullAway:OFF</arg>
-                </compilerArgs>
               </configuration>
             </execution>
           </executions>
@@ -390,10 +367,10 @@
               <!-- Tests need UTF-8 file names, whatever the user's locale. -->
               <LC_ALL>C.UTF-8</LC_ALL>
             </environmentVariables>
-            <!-- Cluster tests wait more than they work, so four classes run at once. -->
-            <forkCount>4</forkCount>
+            <!-- A cluster test uses about a third of a processor, so six classes run at once. -->
+            <forkCount>6</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
-            <!-- Starts with SnapshotsIT, which takes the longest. -->
+            <!-- Starts with the packages that have the longest tests: snapshots, documents, deploy. -->
             <runOrder>reversealphabetical</runOrder>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
@@ -464,24 +441,26 @@
           <groupId>com.diffplug.spotless</groupId>
           <artifactId>spotless-maven-plugin</artifactId>
           <version>${spotless-maven-plugin.version}</version>
-          <configuration>
-            <lineEndings>UNIX</lineEndings>
-            <java>
-              <includes>
-                <include>src/main/java/**/*.java</include>
-                <include>src/test/java/**/*.java</include>
-              </includes>
-              <palantirJavaFormat>
-                <version>${palantir-java-format.version}</version>
-              </palantirJavaFormat>
-              <removeUnusedImports />
-            </java>
-          </configuration>
         </plugin>
         <plugin>
           <groupId>io.github.ascopes</groupId>
           <artifactId>protobuf-maven-plugin</artifactId>
           <version>${protobuf-maven-plugin.version}</version>
+          <executions>
+            <execution>
+              <id>generate</id>
+              <goals>
+                <goal>generate</goal>
+              </goals>
+              <configuration>
+                <protocVersion>${protoc.version}</protocVersion>
+                <sourceDirectories>
+                  <sourceDirectory>${proto.directory}</sourceDirectory>
+                </sourceDirectories>
+                <ignoreProjectDependencies>true</ignoreProjectDependencies>
+              </configuration>
+            </execution>
+          </executions>
         </plugin>
         <plugin>
           <groupId>org.codehaus.mojo</groupId>
@@ -533,19 +512,6 @@
           </execution>
         </executions>
       </plugin>
-      <plugin>
-        <groupId>com.diffplug.spotless</groupId>
-        <artifactId>spotless-maven-plugin</artifactId>
-        <executions>
-          <execution>
-            <id>format</id>
-            <phase>verify</phase>
-            <goals>
-              <goal>check</goal>
-            </goals>
-          </execution>
-        </executions>
-      </plugin>
     </plugins>
   </build>
 
@@ -555,7 +521,6 @@
       <id>simulation</id>
       <properties>
         <skipTests>true</skipTests>
-        <spotless.check.skip>true</spotless.check.skip>
       </properties>
     </profile>
     <profile>
@@ -563,7 +528,6 @@
       <id>fuzz</id>
       <properties>
         <skipTests>true</skipTests>
-        <spotless.check.skip>true</spotless.check.skip>
       </properties>
     </profile>
     <profile>
@@ -572,12 +536,7 @@
       <properties>
         <skipTests>true</skipTests>
         <testCompile.skip>true</testCompile.skip>
-        <spotless.check.skip>true</spotless.check.skip>
         <enforcer.skip>true</enforcer.skip>
-        <maven.compiler.failOnWarning>false</maven.compiler.failOnWarning>
-        <compiler.lint>-Xlint:none</compiler.lint>
-        <errorprone.flags>-XDchecks=none</errorprone.flags>
-        <nullaway.flags />
       </properties>
       <build>
         <plugins>
@@ -610,12 +569,7 @@
       <properties>
         <skipTests>true</skipTests>
         <testCompile.skip>true</testCompile.skip>
-        <spotless.check.skip>true</spotless.check.skip>
         <enforcer.skip>true</enforcer.skip>
-        <maven.compiler.failOnWarning>false</maven.compiler.failOnWarning>
-        <compiler.lint>-Xlint:none</compiler.lint>
-        <errorprone.flags>-XDchecks=none</errorprone.flags>
-        <nullaway.flags />
         <assembly.skipAssembly>true</assembly.skipAssembly>
         <japicmp.skip>true</japicmp.skip>
         <javadoc.doclint>none</javadoc.doclint>

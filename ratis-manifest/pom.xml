@@ -97,43 +97,11 @@
       <plugin>
         <groupId>io.github.ascopes</groupId>
         <artifactId>protobuf-maven-plugin</artifactId>
-        <executions>
-          <execution>
-            <id>generate</id>
-            <goals>
-              <goal>generate</goal>
-            </goals>
-            <configuration>
-              <protocVersion>${protoc.version}</protocVersion>
-              <sourceDirectories>
-                <sourceDirectory>${project.basedir}/src/main/proto</sourceDirectory>
-              </sourceDirectories>
-              <ignoreProjectDependencies>true</ignoreProjectDependencies>
-            </configuration>
-          </execution>
-        </executions>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-antrun-plugin</artifactId>
         <executions>
-          <execution>
-            <!-- Makes the generated classes use Ratis's relocated protobuf, like Ratis's own classes. Skips names that are already relocated. -->
-            <id>relocate-protobuf</id>
-            <phase>process-sources</phase>
-            <goals>
-              <goal>run</goal>
-            </goals>
-            <configuration>
-              <target>
-                <replaceregexp flags="g" encoding="UTF-8">
-                  <fileset dir="${project.build.directory}/generated-sources/protobuf" includes="**/*.java" />
-                  <regexp pattern="(?&lt;!thirdparty\.)com\.google\.protobuf\." />
-                  <substitution expression="org.apache.ratis.thirdparty.com.google.protobuf." />
-                </replaceregexp>
-              </target>
-            </configuration>
-          </execution>
           <execution>
             <!-- The script with which bash and zsh complete 'fr'. -->
             <id>completion</id>
@@ -144,6 +112,7 @@
             <configuration>
               <target>
                 <java classname="io.filereplication.cli.Completion" fork="true" classpathref="maven.runtime.classpath" failonerror="true">
+                  <jvmarg value="-XX:TieredStopAtLevel=1" />
                   <arg value="${project.build.directory}/completion/fr" />
                 </java>
               </target>
@@ -170,6 +139,14 @@
             </configuration>
           </execution>
         </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <!-- Many of these tests wait for elections. -->
+          <forkCount>4</forkCount>
+        </configuration>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

@@ -61,8 +61,9 @@
               <goal>test</goal>
             </goals>
             <configuration>
-              <!-- The simulation runs long enough for the C2 compiler. -->
+              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code. -->
               <argLine>@{coverage.argLine} -XX:+UseSerialGC</argLine>
+              <forkCount>1</forkCount>
               <includes>
                 <include>**/simulation/*Test.java</include>
               </includes>
