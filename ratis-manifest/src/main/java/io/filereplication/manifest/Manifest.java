@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
@@ -64,6 +65,9 @@ public final class Manifest implements ManifestView {
     private volatile boolean midChange;
     private final List<SessionWatch> watches = new CopyOnWriteArrayList<>();
     private volatile ManifestState state = new ManifestState();
+    /** Entries that are in the heap before the first snapshot is loaded. */
+    private volatile Iterable<FileEntry> published = List.of();
+
     private volatile @Nullable StoppedBefore stopped;
     /** The newest format that an accepted proposal enables. This manifest may not have applied that log entry yet. */
     private volatile int acceptedFormat;
@@ -332,7 +336,8 @@ public final class Manifest implements ManifestView {
 
     /** Like {@link #loadSnapshot}, but requires a snapshot at {@code index} and tells no listener. */
     void replaceBy(InputStream in, long index) throws IOException {
-        ManifestState fresh = new SnapshotReader(in, group, supportedFormat).read();
+        Iterator<FileEntry> present = state.count() > 0 ? state.entries.values().iterator() : published.iterator();
+        ManifestState fresh = new SnapshotReader(in, group, supportedFormat, present).read();
         if (index != ANY_INDEX && index != fresh.appliedIndex()) {
             throw new CorruptSnapshotException(
                     "The snapshot named for index " + index + " shows index " + fresh.appliedIndex());
@@ -341,6 +346,10 @@ public final class Manifest implements ManifestView {
         state = fresh;
         stopped = null;
         counters.loaded(fresh.appliedIndex(), inUse);
+    }
+
+    void shareWith(Iterable<FileEntry> entries) {
+        published = entries;
     }
 
     void announceReplaced() {

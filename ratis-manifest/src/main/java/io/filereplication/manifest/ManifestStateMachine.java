@@ -1,5 +1,6 @@
 package io.filereplication.manifest;
 
+import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import java.io.IOException;
@@ -115,6 +116,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
      */
     public void answerMembers(Function<ByteString, Optional<ByteString>> answerer) {
         memberAnswerer = answerer;
+    }
+
+    /** Lets the snapshot at the start use the journal's objects for equal entries. Otherwise each entry would be in the heap twice. */
+    public void shareWith(Iterable<FileEntry> inOrderOfPaths) {
+        manifest.shareWith(inOrderOfPaths);
     }
 
     /** Index of the last snapshot that the leader installed since this process began, or -1. */

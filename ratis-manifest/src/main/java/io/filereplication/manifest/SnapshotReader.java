@@ -11,6 +11,7 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.util.Arrays;
+import java.util.Iterator;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.CodedInputStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
@@ -32,7 +33,12 @@ final class SnapshotReader {
     /** Greater than the supported format if a newer build wrote the snapshot. Then only the digest is checked. */
     private int neededFormat;
 
-    SnapshotReader(InputStream in, GroupId group, int supportedFormat) {
+    private final Iterator<FileEntry> present;
+    private @Nullable FileEntry nextPresent;
+
+    /** {@code present}: entries that are in the heap already, in the order of their paths. */
+    SnapshotReader(InputStream in, GroupId group, int supportedFormat, Iterator<FileEntry> present) {
+        this.present = present;
         this.in = in;
         this.group = group;
         this.supportedFormat = supportedFormat;
@@ -129,9 +135,17 @@ final class SnapshotReader {
         refuseUnknown(message.getLsn());
         ManifestState target = state();
         FileEntry entry = ManifestCodec.entry(message, target.origins);
-        if (!entries.add(entry)) {
+        if (!entries.add(shared(entry))) {
             throw new CorruptSnapshotException("The snapshot has an entry out of order: " + entry.path());
         }
+    }
+
+    /** Returns the present object for an unchanged entry. Otherwise a node would need the heap for two manifests. */
+    private FileEntry shared(FileEntry entry) {
+        while (present.hasNext() && (nextPresent == null || nextPresent.path().compareTo(entry.path()) < 0)) {
+            nextPresent = present.next();
+        }
+        return nextPresent != null && nextPresent.equals(entry) ? nextPresent : entry;
     }
 
     private ManifestState trailer() throws IOException {

@@ -35,6 +35,7 @@ import io.filereplication.status.Members;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalDisk;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.store.StoreHost.Wanted;
@@ -61,6 +62,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -172,6 +174,15 @@ final class GroupParts implements AutoCloseable {
         stateMachine = own == null ? new ManifestStateMachine(group, new Observer()) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
         LocalFiles local = closer.add(openFiles(node));
+        if (stateMachine != null) {
+            stateMachine.shareWith(() -> Stream.iterate(
+                            local.page(null, 1_000),
+                            page -> !page.isEmpty(),
+                            page -> local.page(page.get(page.size() - 1).path(), 1_000))
+                    .flatMap(List::stream)
+                    .map(PublishedFile::entry)
+                    .iterator());
+        }
 
         PeerHealth health = new PeerHealth(pullScheduler);
         FetchConfig fetching = FetchConfig.defaults().withProgressTimeout(pull.progressTimeout());

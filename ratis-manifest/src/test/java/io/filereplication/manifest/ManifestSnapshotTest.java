@@ -184,4 +184,30 @@ class ManifestSnapshotTest {
         assertThat(manifest.isSettled()).isTrue();
         assertThat(manifest.get(FilePath.of("b"))).isNotNull();
     }
+
+    /** Otherwise a member that was away needs the heap for two manifests. */
+    @Test
+    void loadingSharesTheEntriesThatHaveNotChanged() throws Exception {
+        fill();
+        Manifest away = loaded(log.snapshot());
+        FileEntry unchanged = away.get(FilePath.of("b"));
+        log.apply(delete("a/1"));
+        log.apply(put("a/0", "new").put("a/2", "changed").put("c", "new"));
+
+        away.loadSnapshot(new ByteArrayInputStream(log.snapshot()));
+
+        assertThat(all(away)).isEqualTo(all(log.manifest));
+        assertThat(away.get(FilePath.of("b"))).isNotNull().isSameAs(unchanged);
+    }
+
+    @Test
+    void theFirstSnapshotSharesTheEntriesOfTheJournal() throws Exception {
+        fill();
+        Manifest started = new Manifest(log.manifest.group());
+        started.shareWith(all(log.manifest));
+
+        started.loadSnapshot(new ByteArrayInputStream(log.snapshot()));
+
+        assertThat(started.get(FilePath.of("b"))).isNotNull().isSameAs(log.manifest.get(FilePath.of("b")));
+    }
 }
