@@ -194,11 +194,12 @@ final class Installation {
      * Deletes the log files that begin in the last installed snapshot. Call this before Ratis opens its log.
      *
      * @param loaded index of the snapshot that the state machine has loaded
+     * @return true if a snapshot was installed since the last call
      */
-    void deleteOldLog(long loaded) throws IOException {
+    boolean deleteOldLog(long loaded) throws IOException {
         SnapshotId last = read(installed);
         if (last == null || last.index() > loaded) {
-            return;
+            return false;
         }
         for (LogSegmentPath file : LogSegmentPath.getLogSegmentPaths(storage)) {
             Matcher name = LOG_FILE.matcher(String.valueOf(file.getPath().getFileName()));
@@ -209,6 +210,7 @@ final class Installation {
         }
         makeDurable(storage.getStorageDir().getCurrentDir().toPath());
         Files.delete(installed);
+        return true;
     }
 
     private static void makeDurable(Path path) throws IOException {

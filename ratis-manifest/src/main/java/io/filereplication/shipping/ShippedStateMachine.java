@@ -54,11 +54,8 @@ import org.slf4j.LoggerFactory;
 public final class ShippedStateMachine implements StateMachine, StateMachine.FollowerEventApi {
     private static final Logger LOG = LoggerFactory.getLogger(ShippedStateMachine.class);
 
-    /** Time between two looks for a new snapshot, because some state machines write them in the background. */
-    private static final Duration LOOK = Duration.ofSeconds(2);
-
-    /** Time between two messages to members that keep their log for this one. */
-    private static final Duration KEEP_LOG = Duration.ofSeconds(5);
+    /** Time between two calls of {@link #look}. */
+    private static final Duration LOOK = Duration.ofSeconds(1);
 
     /** Pause after a failed attempt to offer a snapshot. */
     private static final Duration OFFER_AGAIN = Duration.ofMinutes(1);
@@ -84,16 +81,25 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     /** The question of the leader that was answered last. */
     private volatile @Nullable Asked asked;
 
-    /** The last snapshot of {@link #own}. Only the updater thread uses this field and the next, except before it starts. */
+    /** The last snapshot of {@link #own}. Only the updater thread uses this field and the next two, except before it starts. */
     private long taken = RaftLog.INVALID_LOG_INDEX;
     /** The snapshot that Ratis knows of. It must never go back. */
     private long told = RaftLog.INVALID_LOG_INDEX;
+    /** True if Ratis's next call of {@link #takeSnapshot} comes only because Ratis has not heard of the last snapshot. */
+    private boolean isAskedAgain;
+
+    /** Set from an installation until this member has caught up with the log. Written under the lock of this object. */
+    private volatile @Nullable CatchUp catchUp;
+
     /** The thread that applies the log; null before the first snapshot. */
     private volatile @Nullable Thread updater;
 
     private record Opened(RaftServer server, Path files, Installation installation, SnapshotParts parts) {}
 
     private record Asked(long first, long applied) {}
+
+    /** The index of the installed snapshot, and the group's last committed entry at the last look, or {@link Long#MAX_VALUE}. */
+    private record CatchUp(long installed, long committed) {}
 
     /** {@code entriesPerSnapshot}: the number of log entries after which Ratis asks for a snapshot. */
     public ShippedStateMachine(
@@ -140,7 +146,9 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
             refuseOtherDirectory(files);
             taken = latest();
             told = taken;
-            installation.deleteOldLog(taken);
+            if (installation.deleteOldLog(taken)) {
+                catchUp = new CatchUp(taken, Long.MAX_VALUE);
+            }
             installation.discardReplaced();
             whole = true;
         } finally {
@@ -149,7 +157,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
             }
         }
         parts.scheduler().executeSoon(this::deleteDiscarded);
-        lookForSnapshots();
+        parts.scheduler().executeSoon(this::look);
     }
 
     private void refuseOtherDirectory(Path files) throws IOException {
@@ -157,7 +165,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         if (storage != null
                 && storage.getSnapshotDir() != null
                 && !storage.getSnapshotDir().toPath().toAbsolutePath().equals(files.toAbsolutePath())) {
-            throw new IOException("The state machine of group " + group + " keeps its snapshots in "
+            throw new IOException("The state machine of group " + group + " has its snapshots in "
                     + storage.getSnapshotDir() + ", but shipSnapshots() needs them below " + files);
         }
     }
@@ -198,34 +206,39 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     /** Decides what to reply to the leader, and begins a download if one is needed. Never blocks. */
     GateDecision answer(InstallSnapshotRequestProto request) {
         Opened now = opened;
-        RaftLog log = now == null ? null : log(now.server());
-        if (now == null || log == null) {
+        RaftServer.Division division = now == null ? null : division(now.server());
+        if (now == null || division == null) {
             return new GateDecision.Wait(-1);
         }
+        RaftLog log = division.getRaftLog();
         SnapshotDownload download = now.parts().download();
         Situation situation =
                 situation(request.getNotification().getFirstAvailableTermIndex().getIndex(), log, download);
         GateDecision decision = GateDecision.of(situation);
-        if (decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
-            now.parts().members().accept(members(request));
-            ifNotInstalling(() -> download.need(wait.least()));
-        }
         TermIndex ready = downloaded();
         if (decision instanceof GateDecision.Install
                 && ready != null
                 && ready.equals(log.getTermIndex(ready.getIndex()))) {
             // The log has all entries up to the snapshot, so it can go on without it.
-            return situation.durable() >= ready.getIndex() || log.getFlushIndex() >= ready.getIndex()
+            decision = situation.durable() >= ready.getIndex() || log.getFlushIndex() >= ready.getIndex()
                     ? new GateDecision.Continue(ready.getIndex())
                     : new GateDecision.Wait(-1);
+        }
+        // A former leader would take an index in the reply as a confirmation of its own entries, and commit them.
+        // The term is read after the log. Ratis tells that leader the new term with the next heartbeat.
+        if (request.getLeaderTerm() < division.getInfo().getCurrentTerm()) {
+            return new GateDecision.Wait(-1);
+        }
+        if (decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
+            now.parts().members().accept(members(request));
+            ifNotInstalling(() -> download.need(wait.least()));
         }
         return decision;
     }
 
     private Situation situation(long first, RaftLog log, SnapshotDownload download) {
-        TermIndex last = own.getLastAppliedTermIndex();
         long snapshot = latest();
-        long applied = Math.max(last == null ? RaftLog.INVALID_LOG_INDEX : last.getIndex(), snapshot);
+        long applied = Math.max(applied(), snapshot);
         long durable = Math.max(snapshot, Math.min(log.getLastCommittedIndex(), log.getFlushIndex()));
         Asked before = asked;
         Asked present = new Asked(first, applied);
@@ -251,10 +264,11 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         }
     }
 
-    private @Nullable RaftLog log(RaftServer server) {
+    /** Returns null unless the group's log is open. */
+    private RaftServer.@Nullable Division division(RaftServer server) {
         try {
-            RaftLog log = server.getDivision(group).getRaftLog();
-            return log.isOpened() ? log : null;
+            RaftServer.Division division = server.getDivision(group);
+            return division.getRaftLog().isOpened() ? division : null;
         } catch (IOException | IllegalStateException e) {
             LOG.debug("Ratis is just opening or removing group {}", group, e);
             return null;
@@ -341,41 +355,55 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         } catch (IOException | RuntimeException e) {
             now.parts()
                     .log()
-                    .error(LOG, "cannot install snapshot {}, and stops this group: {}", snapshot, e.toString(), e);
+                    .error(
+                            LOG,
+                            "cannot install snapshot {}, and stops this group: {}. The old files stay in {}, and the next start tries the new ones again",
+                            snapshot,
+                            e.toString(),
+                            now.installation().replaced(),
+                            e);
             throw e;
         }
-        taken = snapshot.index();
+        taken = latest();
         told = taken;
         installations.increment();
         now.parts().log().info(LOG, "has installed snapshot {}", snapshot);
-        installing = null;
-        now.parts().download().forget();
         now.parts().members().accept(List.of());
-        now.parts().scheduler().executeSoon(this::deleteDiscarded);
-        keepLogOfOthers(Long.MAX_VALUE);
-    }
-
-    /** Asks the members to keep their log until this one is at most {@link #KEEP_LOG} behind. {@code target}: the end of their log at the last call. */
-    private void keepLogOfOthers(long target) {
-        Opened now = opened();
-        TermIndex applied = own.getLastAppliedTermIndex();
-        if (applied.getIndex() < target && installing == null) {
-            now.parts().download().keepLog(new SnapshotId(applied.getTerm(), applied.getIndex()));
-            long end = endOfLog();
-            now.parts().scheduler().schedule(KEEP_LOG, () -> keepLogOfOthers(end));
+        synchronized (this) {
+            now.parts().download().forget();
+            catchUp = new CatchUp(snapshot.index(), Long.MAX_VALUE);
+            installing = null;
         }
+        now.parts().scheduler().executeSoon(this::deleteDiscarded);
     }
 
-    /** The last committed entry that this node has heard of. */
-    private long endOfLog() {
-        try {
-            return opened().server().getDivision(group).getCommitInfos().stream()
-                    .mapToLong(CommitInfoProto::getCommitIndex)
-                    .max()
-                    .orElse(0);
-        } catch (IOException e) {
-            // The group was removed.
-            return 0;
+    /** After an installation, renews the lease on the members' logs until this member is at most one {@link #LOOK} behind. */
+    private void renewLease(Opened now) {
+        CatchUp before = catchUp;
+        RaftServer.Division division = before == null ? null : division(now.server());
+        if (before == null || division == null) {
+            return;
+        }
+        long heard = division.getCommitInfos().stream()
+                .filter(info ->
+                        !info.getServer().getId().equals(now.server().getId().toByteString()))
+                .mapToLong(CommitInfoProto::getCommitIndex)
+                .max()
+                .orElse(RaftLog.INVALID_LOG_INDEX);
+        // Ratis ignores the commit indexes in heartbeats while this member needs a snapshot.
+        long committed = heard < before.installed() ? Long.MAX_VALUE : heard;
+        TermIndex applied = own.getLastAppliedTermIndex();
+        boolean isBehind = applied.getIndex() < Math.min(before.committed(), committed);
+        synchronized (this) {
+            if (!before.equals(catchUp)) {
+                return;
+            }
+            catchUp = isBehind ? new CatchUp(before.installed(), committed) : null;
+        }
+        if (isBehind) {
+            now.parts().download().leaseLog(new SnapshotId(applied.getTerm(), applied.getIndex()));
+        } else {
+            now.parts().download().endLease();
         }
     }
 
@@ -384,24 +412,16 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     @Override
     public long takeSnapshot() throws IOException {
         updater = Thread.currentThread();
-        // Ratis asks again as soon as no member needs the log any more.
-        boolean isAskedAgain = isLogLongerThanNeeded() && !isLogNeeded();
-        if (!isAskedAgain) {
-            taken = Math.max(taken, own.takeSnapshot());
-            offerSoon();
+        long index = isAskedAgain ? taken : own.takeSnapshot();
+        isAskedAgain = false;
+        offerSoon();
+        if (index < 0) {
+            return index;
         }
+        taken = Math.max(taken, index);
         // The entry itself stays too, because the leader names it when it sends the next one.
         told = Math.max(told, Math.min(taken, leastNeeded() - 1));
         return told;
-    }
-
-    /** True if Ratis keeps log entries before the last snapshot, and the next one is not due yet. */
-    private boolean isLogLongerThanNeeded() {
-        return told < taken && applied() - taken < entriesPerSnapshot;
-    }
-
-    private boolean isLogNeeded() {
-        return leastNeeded() <= taken;
     }
 
     private long leastNeeded() {
@@ -411,12 +431,17 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     /**
      * While a member needs the log, Ratis knows only an older snapshot, and would ask for the next one after each entry: it would wait for the
      * entry, list the snapshots, and write a line to its log. It decides that on the thread that applies the log, and calls this method there
-     * for nothing else. So that thread hears of no new entries until a snapshot is due.
+     * for nothing else. So that thread hears of no new entries until a snapshot is due or the lease has ended.
      */
     @Override
     public TermIndex getLastAppliedTermIndex() {
         TermIndex last = own.getLastAppliedTermIndex();
-        boolean isQuiet = Thread.currentThread() == updater && isLogLongerThanNeeded() && isLogNeeded();
+        if (Thread.currentThread() != updater) {
+            return last;
+        }
+        boolean isEarly = last.getIndex() - told >= entriesPerSnapshot && last.getIndex() - taken < entriesPerSnapshot;
+        boolean isQuiet = isEarly && leastNeeded() <= taken;
+        isAskedAgain = isEarly && !isQuiet;
         return isQuiet ? TermIndex.valueOf(last.getTerm(), told) : last;
     }
 
@@ -424,11 +449,12 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         return own.getLastAppliedTermIndex().getIndex();
     }
 
-    /** Also ends a download that is not needed any more, because the log goes on. The leader does not say so. */
-    private void lookForSnapshots() {
+    /** Finds changes that nobody reports: the log goes on without the download, this member has caught up, a snapshot was written in the background. */
+    private void look() {
         Opened now = opened();
-        now.parts().scheduler().schedule(LOOK, () -> now.parts().scheduler().executeSoon(this::lookForSnapshots));
+        now.parts().scheduler().schedule(LOOK, () -> now.parts().scheduler().executeSoon(this::look));
         ifNotInstalling(() -> now.parts().download().forgetUpTo(applied()));
+        renewLease(now);
         offerSoon();
     }
 

@@ -168,11 +168,11 @@ class InstallationTest {
         killed.exchange();
         killed.loaded();
 
-        installation().deleteOldLog(119);
+        assertThat(installation().deleteOldLog(119)).isFalse();
         assertThat(log.resolve("log_0-99"))
                 .as("the state machine has an older snapshot")
                 .exists();
-        installation().deleteOldLog(120);
+        assertThat(installation().deleteOldLog(120)).isTrue();
 
         assertThat(log.resolve("log_0-99")).doesNotExist();
         assertThat(log.resolve("log_inprogress_100")).doesNotExist();

@@ -1,6 +1,7 @@
 package io.filereplication.shipping;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -21,13 +22,16 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.protocol.TermIndex;
@@ -39,6 +43,7 @@ import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -55,6 +60,13 @@ class ShippedStateMachineTest {
     /** Runs when the state machine hears of the members, just before it begins a download. */
     private Runnable onMembers = () -> {};
 
+    /** This member's term. The leader that asks has term 1. */
+    private long term = 1;
+
+    /** The other member's commit index, as far as Ratis knows. */
+    private long committed;
+
+    private final List<SnapshotId> leases = new ArrayList<>();
     private RaftStorage storage;
     private Counter own;
     private SnapshotStore store;
@@ -100,7 +112,10 @@ class ShippedStateMachineTest {
         download = new SnapshotDownload(
                 store,
                 new NoFetcher(),
-                (peer, needed) -> offering.offered(NodeId.of("n1"), null),
+                (peer, needed) -> {
+                    leases.add(needed);
+                    return offering.offered(NodeId.of("n1"), null);
+                },
                 () -> List.of(OTHER),
                 downloaded,
                 scheduler,
@@ -124,14 +139,19 @@ class ShippedStateMachineTest {
         public void close() {}
     }
 
-    private static RaftServer server() {
+    private RaftServer server() {
         RaftLog log = fake(RaftLog.class, method -> switch (method) {
             case "isOpened" -> true;
             case "getTermIndex" -> null;
             default -> Long.MAX_VALUE; // all entries are committed and durable
         });
-        RaftServer.Division division =
-                fake(RaftServer.Division.class, method -> method.equals("getCommitInfos") ? List.of() : log);
+        RaftServer.Division division = fake(RaftServer.Division.class, method -> switch (method) {
+            case "getCommitInfos" ->
+                List.of(ProtoUtils.toCommitInfoProto(
+                        RaftPeer.newBuilder().setId("n2").build(), committed));
+            case "getInfo" -> fake(DivisionInfo.class, getCurrentTerm -> term);
+            default -> log;
+        });
         return fake(RaftServer.class, method -> method.equals("getId") ? RaftPeerId.valueOf("n1") : division);
     }
 
@@ -146,6 +166,7 @@ class ShippedStateMachineTest {
     private static final class Counter extends BaseStateMachine {
         private final SimpleStateMachineStorage files = new SimpleStateMachineStorage();
         private int snapshots;
+        private boolean loads = true;
 
         @Override
         public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
@@ -156,6 +177,9 @@ class ShippedStateMachineTest {
 
         @Override
         public void reinitialize() {
+            if (!loads) {
+                return;
+            }
             SingleFileSnapshotInfo latest = files.loadLatestSnapshot();
             if (latest != null) {
                 setLastAppliedTermIndex(latest.getTermIndex());
@@ -185,6 +209,7 @@ class ShippedStateMachineTest {
 
     private GateDecision ask(long first) {
         return machine.answer(InstallSnapshotRequestProto.newBuilder()
+                .setLeaderTerm(1)
                 .setNotification(NotificationProto.newBuilder()
                         .setFirstAvailableTermIndex(TermIndex.valueOf(1, first).toProto()))
                 .build());
@@ -303,5 +328,77 @@ class ShippedStateMachineTest {
         scheduler.runAll();
 
         assertThat(root.resolve("raft/.filereplication")).isDirectoryNotContaining("regex:.*(downloaded|discarded).*");
+    }
+
+    /** The former leader would count this member for its own entries up to 50, which the new leader has replaced. */
+    @Test
+    void aFormerLeaderGetsNoConfirmation() {
+        own.applied(50);
+        assertThat(ask(15)).isInstanceOf(GateDecision.Continue.class);
+
+        term = 2;
+
+        assertThat(ask(15)).isEqualTo(new GateDecision.Wait(-1));
+        assertThat(ask(100)).isEqualTo(new GateDecision.Wait(-1));
+        assertThat(download.isNeeded()).isFalse();
+    }
+
+    @Test
+    void anOperatorGetsANewSnapshotAfterALease() throws Exception {
+        store.offered(OTHER, new SnapshotId(1, 3));
+        own.applied(5);
+        assertThat(machine.takeSnapshot()).isEqualTo(2);
+        scheduler.advance(Duration.ofSeconds(31));
+
+        own.applied(8);
+
+        assertThat(machine.takeSnapshot()).isEqualTo(8);
+    }
+
+    private void install(long index) throws Exception {
+        offer(index);
+        ask(index);
+        scheduler.runAll();
+        assertThat(machine.notifyInstallSnapshotFromLeader(
+                        RoleInfoProto.getDefaultInstance(), TermIndex.valueOf(1, index + 1)))
+                .isCompletedWithValue(TermIndex.valueOf(1, index));
+        machine.reinitialize();
+    }
+
+    private List<Long> leasesOfNextSeconds() {
+        leases.clear();
+        scheduler.advance(Duration.ofSeconds(10));
+        return leases.stream().map(SnapshotId::index).toList();
+    }
+
+    @Test
+    void theLeaseLastsUntilTheMemberHasCaughtUpAlsoAfterARestart() throws Exception {
+        install(20);
+        assertThat(leasesOfNextSeconds()).as("before the first heartbeat").containsOnly(20L);
+        committed = 900;
+        own.applied(30);
+        assertThat(leasesOfNextSeconds()).containsOnly(30L);
+
+        own.applied(900);
+        assertThat(leasesOfNextSeconds()).containsExactly(Long.MAX_VALUE);
+
+        close();
+        open(RaftStorage.StartupOption.RECOVER);
+        assertThat(leasesOfNextSeconds()).containsOnly(20L);
+    }
+
+    @Test
+    void bothCopiesStayIfTheStateMachineDoesNotLoadTheNewOne() throws Exception {
+        own.applied(5);
+        machine.takeSnapshot();
+        own.loads = false;
+
+        assertThatThrownBy(() -> install(20)).hasMessageContaining("did not load snapshot 1_20");
+        scheduler.advance(Duration.ofMinutes(11));
+
+        assertThat(root.resolve("raft/.filereplication/replaced/snapshot.1_5")).exists();
+        close();
+        open(RaftStorage.StartupOption.RECOVER);
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
     }
 }

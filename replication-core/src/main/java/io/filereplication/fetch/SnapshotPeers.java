@@ -12,7 +12,7 @@ public interface SnapshotPeers {
     /**
      * Returns the snapshots that {@code peer} offers, the newest first. Blocks until the peer has answered.
      *
-     * @param needed the peer keeps this snapshot, and the log after it, for the next 30 seconds; null: nothing
+     * @param needed the lease: this snapshot, and the log after it, stay on the peer for the next 30 seconds; null: nothing
      */
     List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId needed) throws FetchException, InterruptedException;
 }

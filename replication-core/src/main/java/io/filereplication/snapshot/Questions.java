@@ -57,13 +57,13 @@ final class Questions {
     /**
      * Asks all members, except those that have not answered the last question yet. Never blocks.
      *
-     * @param toKeep the members keep this snapshot, and their log after it, for 30 s; null: nothing
+     * @param lease this snapshot, and the log after it, stay on the members for 30 s; null: nothing
      */
-    void ask(@Nullable SnapshotId toKeep) {
+    void ask(@Nullable SnapshotId lease) {
         List<NodeId> all = members.get();
         int more;
         synchronized (this) {
-            needed = toKeep;
+            needed = lease;
             all.stream().filter(asked::add).forEach(waiting::add);
             more = Math.min(waiting.size(), AT_ONCE - workers);
             workers += more;
@@ -87,14 +87,14 @@ final class Questions {
     }
 
     private void ask(NodeId member) {
-        SnapshotId toKeep;
+        SnapshotId lease;
         synchronized (this) {
-            toKeep = needed;
+            lease = needed;
         }
         List<SnapshotOffer> offered = List.of();
         String answer = "an unexpected failure";
         try {
-            offered = peers.snapshots(member, toKeep);
+            offered = peers.snapshots(member, lease);
             answer = offered.isEmpty()
                     ? "has no snapshot"
                     : "has " + offered.get(0).id();

@@ -25,8 +25,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Downloads a snapshot of another member's state machine when this member needs one.
  *
- * <p>A download goes through rounds. In each round it asks all members which snapshots they have, chooses one, and fetches the files that
- * are not here. If some files cannot be fetched, it pauses and begins another round. Everything that is here by then counts.
+ * <p>A download goes through attempts. In each attempt it asks all members which snapshots they have, chooses one, and fetches the files that
+ * are not here. If some files cannot be fetched, it pauses and begins another attempt. Everything that is here by then counts.
  *
  * <pre>
  *   ask all members  →  choose  →  fetch the list  →  fetch the files  →  ready
@@ -34,17 +34,20 @@ import org.slf4j.LoggerFactory;
  *         └───────────── pause ───────────┴──────────────────┘
  * </pre>
  *
- * <p>Until {@link #forget}, the members keep the chosen snapshot, and their logs after it.
+ * <p>Each question renews a <i>lease</i>: for 30 s, the members delete neither the chosen snapshot nor their logs after it.
  *
  * <p>Thread-safe. Uses at most {@link #WORKERS} workers of its scheduler at a time.
  */
 public final class SnapshotDownload {
     /** The largest useful number of workers: one more syncs large files while they arrive. */
-    public static final int WORKERS = Round.EXCHANGES + Questions.AT_ONCE + 1;
+    public static final int WORKERS = Attempt.EXCHANGES + Questions.AT_ONCE + 1;
 
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotDownload.class);
 
-    /** Members keep the snapshot for 30 s after each question. */
+    /** A lease on the log after the last possible entry, which replaces a real lease. */
+    private static final SnapshotId NO_LOG = new SnapshotId(0, Long.MAX_VALUE);
+
+    /** Much shorter than a lease. */
     private static final Duration QUESTION_INTERVAL = Duration.ofSeconds(5);
     /** A line in the log after every second question. */
     private static final int QUESTIONS_PER_LINE = 2;
@@ -77,13 +80,11 @@ public final class SnapshotDownload {
     private long least = -1;
 
     private @Nullable SnapshotId ready;
-    /** True if nothing has happened since the last {@link #forget}. At first, an earlier process may have left files. */
-    private boolean isForgotten;
-
+    /** True until the files of a forgotten download are deleted. */
     private boolean mustAbandon;
     /** True while a task or a timer will go on with the download. */
     private boolean isRunning;
-    /** The present pause between two rounds. */
+    /** The present pause between two attempts. */
     private @Nullable Object pause;
 
     private int failures;
@@ -93,11 +94,11 @@ public final class SnapshotDownload {
 
     private boolean isPatient;
     /** The last chosen snapshot. */
-    private @Nullable Round round;
+    private @Nullable Attempt attempt;
 
-    /** The last round of which nothing runs any more. */
-    private @Nullable Round ended;
-    /** Bytes of all rounds that have ended. */
+    /** The last attempt of which nothing runs any more. */
+    private @Nullable Attempt ended;
+    /** Bytes of all attempts that have ended. */
     private long receivedBytes;
 
     private long begunNanos;
@@ -179,10 +180,10 @@ public final class SnapshotDownload {
         }
         progressNanos = isNeeded() ? progressNanos : wantedNanos;
         least = leastIndex;
-        isForgotten = false;
+
         ready = null;
-        if (round != null && round.offer().id().index() < leastIndex) {
-            round.cancel();
+        if (attempt != null && attempt.offer().id().index() < leastIndex) {
+            attempt.cancel();
         }
         proceed();
     }
@@ -198,17 +199,14 @@ public final class SnapshotDownload {
      * again. Never blocks.
      */
     public synchronized void forget() {
-        if (isForgotten) {
-            return;
-        }
-        isForgotten = true;
+
         least = -1;
         ready = null;
         problem = null;
         mustAbandon = true;
-        if (round != null) {
-            round.cancel();
-            round = null;
+        if (attempt != null) {
+            attempt.cancel();
+            attempt = null;
         }
         proceed();
     }
@@ -217,12 +215,25 @@ public final class SnapshotDownload {
     public synchronized void forgetUpTo(long applied) {
         if (ready == null ? isNeeded() && least <= applied : ready.index() <= applied) {
             forget();
+            scheduler.executeSoon(this::endLease);
         }
     }
 
-    /** Asks all members to keep their log after this entry for 30 s more, unless this member has been stuck there for long. Never blocks. */
-    public void keepLog(SnapshotId applied) {
-        ask(applied, applied.index());
+    /**
+     * Renews the lease on the members' logs after this entry, unless this member has been stuck there for long. A member has one lease, so this
+     * does nothing during a download. Never blocks.
+     */
+    public void leaseLog(SnapshotId applied) {
+        if (!isNeeded() && !isStuck(applied.index())) {
+            questions.ask(applied);
+        }
+    }
+
+    /** Lets the members purge their logs at once. Does nothing during a download. Never blocks. */
+    public void endLease() {
+        if (!isNeeded()) {
+            questions.ask(NO_LOG);
+        }
     }
 
     /** Returns true until the needed snapshot is installed. From memory. */
@@ -232,42 +243,38 @@ public final class SnapshotDownload {
 
     /** Bytes that this object has received, over all snapshots. From memory. */
     public synchronized long receivedBytes() {
-        return receivedBytes + (round == null || round == ended ? 0 : round.receivedBytes());
+        return receivedBytes + (attempt == null || attempt == ended ? 0 : attempt.receivedBytes());
     }
 
     /** How far the download is. From memory. */
     public synchronized Progress progress() {
-        if (round == null) {
+        if (attempt == null) {
             return new Progress(null, null, 0, 0, null, problem);
         }
-        long total = round.offer().totalBytes();
-        long here = ready != null ? total : round.hereBytes();
+        long total = attempt.offer().totalBytes();
+        long here = ready != null ? total : attempt.hereBytes();
         Duration remaining = ready == null && bytesPerSecond >= 1
                 ? Duration.ofSeconds((long) Math.ceil((total - here) / bytesPerSecond))
                 : null;
-        return new Progress(round.offer().id(), round.source(), here, total, remaining, problem);
+        return new Progress(attempt.offer().id(), attempt.source(), here, total, remaining, problem);
     }
 
-    /** Asks all members for their snapshots, and to keep this one and their log after it, unless this member is stuck. */
-    private void ask(@Nullable SnapshotId toKeep) {
-        ask(toKeep, receivedBytes());
+    /** Asks all members for their snapshots, and renews the lease unless the download is stuck. */
+    private void ask(@Nullable SnapshotId lease) {
+        questions.ask(isStuck(receivedBytes()) ? null : lease);
     }
 
     /** {@code progress} changes as long as this member gets on. */
-    private void ask(@Nullable SnapshotId toKeep, long progress) {
-        boolean isStuck;
-        synchronized (this) {
-            long now = scheduler.nanoTime();
-            if (progress != lastProgress) {
-                lastProgress = progress;
-                progressNanos = now;
-            }
-            isStuck = now - progressNanos >= STUCK.toNanos();
+    private synchronized boolean isStuck(long progress) {
+        long now = scheduler.nanoTime();
+        if (progress != lastProgress) {
+            lastProgress = progress;
+            progressNanos = now;
         }
-        questions.ask(isStuck ? null : toKeep);
+        return now - progressNanos >= STUCK.toNanos();
     }
 
-    // Rounds. One task or timer at a time goes on with the download.
+    // Attempts. One task or timer at a time goes on with the download.
 
     private synchronized void proceed() {
         if (!isRunning || pause != null) {
@@ -300,7 +307,7 @@ public final class SnapshotDownload {
         }
         if (next == Step.ASK) {
             questions.clear();
-            ask(wanted());
+            ask(lease());
             synchronized (this) {
                 choice = new Object();
                 isPatient = false;
@@ -321,19 +328,19 @@ public final class SnapshotDownload {
             isRunning = false;
             return Step.STOP;
         }
-        if (round != null && round.isCancelled()) {
-            round = null;
+        if (attempt != null && attempt.isCancelled()) {
+            attempt = null;
         }
         return Step.ASK;
     }
 
     /**
-     * The entry after which the members must keep their log. They offer a snapshot only when they have hashed it. If they purged the log before,
+     * The lease begins before the choice. Members offer a snapshot only when they have hashed it. If they purged the log before,
      * each snapshot could be too old when it is offered.
      */
-    private synchronized @Nullable SnapshotId wanted() {
-        if (round != null) {
-            return round.offer().id();
+    private synchronized @Nullable SnapshotId lease() {
+        if (attempt != null) {
+            return attempt.offer().id();
         }
         return least < 0 ? null : new SnapshotId(0, least);
     }
@@ -367,22 +374,20 @@ public final class SnapshotDownload {
             useful = useful();
         }
         SnapshotOffer best = best(useful);
-        Round next = null;
+        Attempt next = null;
         long index;
         synchronized (this) {
             index = least;
             if (best != null && index >= 0 && best.id().index() >= index) {
-                next = new Round(best, store, fetcher, questions, scheduler, log, this::end);
-                round = next;
+                next = new Attempt(best, store, fetcher, questions, scheduler, log);
+                attempt = next;
                 begunNanos = scheduler.nanoTime();
                 measuredBytes = 0;
                 bytesPerSecond = 0;
             }
         }
         if (next != null) {
-            ask(next.offer().id());
-            startTicking();
-            scheduler.executeSoon(next::run);
+            start(next);
         } else if (index < 0 || best != null) {
             begin(); // something else is needed by now
         } else {
@@ -393,6 +398,12 @@ public final class SnapshotDownload {
                     questions);
             pause("No member has offered a snapshot that ends at log entry " + index + " or later: " + questions);
         }
+    }
+
+    private void start(Attempt next) {
+        ask(next.offer().id());
+        startTicking();
+        scheduler.executeSoon(() -> next.run(() -> end(next)));
     }
 
     /** The offers that would help, the newest first. Requires the lock. */
@@ -417,17 +428,17 @@ public final class SnapshotDownload {
      */
     private @Nullable SnapshotOffer best(List<SnapshotOffer> useful) {
         for (SnapshotOffer offer : useful) {
-            if (store.has(Round.listOf(offer).entry())) {
+            if (store.has(Attempt.listOf(offer).entry())) {
                 return offer;
             }
         }
         SnapshotOffer best = useful.isEmpty() ? null : useful.get(0);
         if (useful.size() > 1 && store.hasSnapshots()) {
-            long least = Long.MAX_VALUE;
+            long fewest = Long.MAX_VALUE;
             for (SnapshotOffer offer : useful.subList(0, Math.min(MOST_COMPARED, useful.size()))) {
-                long missing = new Round(offer, store, fetcher, questions, scheduler, log, ended -> {}).missingBytes();
-                if (missing < least * CLEARLY_FEWER) {
-                    least = missing;
+                long missing = new Attempt(offer, store, fetcher, questions, scheduler, log).missingBytes();
+                if (missing < fewest * CLEARLY_FEWER) {
+                    fewest = missing;
                     best = offer;
                 }
             }
@@ -435,8 +446,8 @@ public final class SnapshotDownload {
         return best;
     }
 
-    /** Nothing of this round is running any more. */
-    private void end(Round ended) {
+    /** Nothing of this attempt is running any more. */
+    private void end(Attempt ended) {
         synchronized (this) {
             this.ended = ended;
             receivedBytes += ended.receivedBytes();
@@ -457,12 +468,12 @@ public final class SnapshotDownload {
             }
             pause(explain(ended, failure));
         } else {
-            isReady(ended);
+            markReady(ended);
             begin();
         }
     }
 
-    private void isReady(Round whole) {
+    private void markReady(Attempt whole) {
         long nanos;
         synchronized (this) {
             if (whole.isCancelled()) {
@@ -483,7 +494,7 @@ public final class SnapshotDownload {
                 TimeUnit.NANOSECONDS.toSeconds(nanos));
     }
 
-    private String explain(Round ended, @Nullable StorageException failure) {
+    private String explain(Attempt ended, @Nullable StorageException failure) {
         SnapshotId id = ended.offer().id();
         if (failure == null) {
             log.failure(
@@ -509,7 +520,7 @@ public final class SnapshotDownload {
             problem = why;
             Duration doubled = FIRST_PAUSE.multipliedBy(1L << Math.min(failures++, MOST_DOUBLINGS));
             length = doubled.compareTo(LONGEST_PAUSE) < 0 ? doubled : LONGEST_PAUSE;
-            if (mustAbandon || (round != null && round.isCancelled())) {
+            if (mustAbandon || (attempt != null && attempt.isCancelled())) {
                 length = Duration.ZERO;
             }
             pause = current;
@@ -517,7 +528,7 @@ public final class SnapshotDownload {
         scheduler.schedule(length, () -> {
             synchronized (this) {
                 if (pause != current) {
-                    return; // the next round has begun already
+                    return; // the next attempt has begun already
                 }
                 pause = null;
             }
@@ -537,7 +548,7 @@ public final class SnapshotDownload {
         scheduler.schedule(QUESTION_INTERVAL, this::tick);
     }
 
-    /** Renews the questions, so that the members keep the snapshot and their logs. */
+    /** Renews the lease, and measures the speed. */
     private void tick() {
         SnapshotId chosen;
         boolean hasLine;
@@ -547,15 +558,15 @@ public final class SnapshotDownload {
                 forget();
             }
             // A ready snapshot stays: its installation may have begun.
-            if (round == null || !isWanted) {
+            if (attempt == null || !isWanted) {
                 isTicking = false;
                 return;
             }
-            chosen = round.offer().id();
+            chosen = attempt.offer().id();
             double seconds = QUESTION_INTERVAL.toMillis() / 1_000.0;
-            double present = (round.receivedBytes() - measuredBytes) / seconds;
+            double present = (attempt.receivedBytes() - measuredBytes) / seconds;
             bytesPerSecond = bytesPerSecond == 0 ? present : (bytesPerSecond + present) / 2;
-            measuredBytes = round.receivedBytes();
+            measuredBytes = attempt.receivedBytes();
             hasLine = ++ticks % QUESTIONS_PER_LINE == 0 && ready == null;
         }
         ask(chosen);

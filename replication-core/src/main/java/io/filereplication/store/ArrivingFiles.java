@@ -1,11 +1,10 @@
 package io.filereplication.store;
 
 import io.filereplication.FileEntry;
-import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.store.ContentFiles.Hold;
+import io.filereplication.store.ContentFiles.Pin;
 import io.filereplication.store.Disk.Seen;
 import java.nio.ByteBuffer;
 import java.util.HashSet;
@@ -109,34 +108,22 @@ final class ArrivingFiles {
         }
     }
 
-    /** See {@link SnapshotStore#keep}. The hold gets the content. */
-    void keep(PartialFile file, PrefixDigests digests, Hold hold) throws StorageException {
+    /** See {@link SnapshotStore#finish}. The pin gets the content. */
+    void finish(PartialFile file, PrefixDigests digests, Pin pin) throws StorageException {
         if (!(file instanceof Arriving arriving)) {
             throw new IllegalArgumentException(file + " is not from this store");
         }
         try {
-            arriving.keep(digests, hold);
+            arriving.finish(digests, pin);
         } finally {
             arriving.close();
         }
     }
 
-    private @Nullable PrefixDigests digestsOf(FileEntry file) throws StorageException {
-        if (whole.open(file.path(), file.sha256(), file.sizeBytes()) instanceof LocalFiles.Opening.Opened opened) {
-            try (OpenFile found = opened.file()) {
-                return found.digests();
-            }
-        }
-        return null;
-    }
-
     private final class Arriving implements PartialFile {
         private final FileEntry entry;
         private final String name;
-        /** The digests if the whole content was here before. */
-        private final @Nullable PrefixDigests known;
-
-        private final Disk.@Nullable Writer out;
+        private final Disk.Writer out;
         private final Room.Reservation space;
         private boolean isAdded;
         private boolean isOpen = true;
@@ -144,11 +131,10 @@ final class ArrivingFiles {
         Arriving(FileEntry entry) throws StorageException {
             this.entry = entry;
             this.name = Names.inPartial(entry.sha256().hex());
-            this.known = digestsOf(entry);
-            Seen seen = known == null ? disk.look(name) : null;
+            Seen seen = disk.look(name);
             long here = seen == null ? 0 : seen.stamp().sizeBytes();
             long usable = here > entry.sizeBytes() ? 0 : here;
-            long missing = known == null ? entry.sizeBytes() - usable : 0;
+            long missing = entry.sizeBytes() - usable;
             synchronized (ArrivingFiles.this) {
                 this.space = reserved.split(missing);
             }
@@ -156,8 +142,8 @@ final class ArrivingFiles {
             boolean isReady = false;
             try {
                 space.require(missing);
-                opened = known == null ? writeback.write(name) : null;
-                if (opened != null && usable < here) {
+                opened = writeback.write(name);
+                if (usable < here) {
                     opened.truncate(0);
                 }
                 isReady = true;
@@ -179,19 +165,19 @@ final class ArrivingFiles {
 
         @Override
         public @Nullable PrefixDigests digests() {
-            return known;
+            return null;
         }
 
         private Disk.Writer out() {
-            if (!isOpen || out == null) {
-                throw new IllegalStateException(this + " is closed, or was whole before");
+            if (!isOpen) {
+                throw new IllegalStateException(this + " is closed");
             }
             return out;
         }
 
         @Override
         public long length() {
-            return known == null ? out().length() : entry.sizeBytes();
+            return out().length();
         }
 
         @Override
@@ -210,22 +196,20 @@ final class ArrivingFiles {
             out().truncate(length);
         }
 
-        private void keep(PrefixDigests found, Hold hold) throws StorageException {
-            if (known != null) {
-                return;
-            }
+        private void finish(PrefixDigests found, Pin pin) throws StorageException {
+
             if (!entry.hasContent(found.whole(), found.sizeBytes()) || length() != found.sizeBytes()) {
                 throw new IllegalArgumentException(
                         this + " with " + length() + " bytes and digest " + found.whole() + " is not whole");
             }
             FileStamp stamp = out().sync();
-            var unused = whole.add(name, found, stamp, stamp, hold);
+            var unused = whole.add(name, found, stamp, stamp, pin);
             isAdded = true;
         }
 
         @Override
         public void discard() throws StorageException {
-            if (isOpen && known == null) {
+            if (isOpen) {
                 truncate(0);
             }
             close();
@@ -239,11 +223,9 @@ final class ArrivingFiles {
             }
             isOpen = false;
             try {
-                if (out != null) {
-                    out.close();
-                    if (!isAdded && out.length() == 0) {
-                        disk.delete(name);
-                    }
+                out.close();
+                if (!isAdded && out.length() == 0) {
+                    disk.delete(name);
                 }
             } catch (StorageException e) {
                 whole.failure("cannot delete a partial file of a snapshot: {}", e.getMessage());

@@ -28,7 +28,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The whole files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a {@link Hold} has it.
+ * The whole files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a {@link Pin} has it.
  *
  * <p>Most files are hard links to files of the state machine. If somebody changes such a file in place, its inode, size or modification time
  * shows that, and the file is not used any more.
@@ -52,7 +52,7 @@ final class ContentFiles {
     private volatile boolean isClosed;
     private final DigestStore digests;
     private final FileHasher hasher;
-    /** Held while files are renamed or deleted, so that no file is deleted that was added again. Taken before the object's lock. */
+    /** Locked while files are renamed or deleted, so that no file is deleted that was added again. Taken before the object's lock. */
     private final Lock changing;
 
     // Everything below is guarded by this.
@@ -61,7 +61,7 @@ final class ContentFiles {
     /** The contents by the attributes of the state machine's file. Such a file is not hashed again. */
     private final Map<FileStamp, Content> known = new HashMap<>();
 
-    private final Set<Hold> holds = Collections.newSetFromMap(new IdentityHashMap<>());
+    private final Set<Pin> pins = Collections.newSetFromMap(new IdentityHashMap<>());
     /** Contents that a peer has reported as bad, until they are hashed. */
     private final Set<Sha256> doubted = new HashSet<>();
     /** Contents whose file was changed or damaged. */
@@ -93,7 +93,7 @@ final class ContentFiles {
     }
 
     /** Contents that must stay, also if they are not here yet. */
-    static final class Hold {
+    static final class Pin {
         private final Set<Sha256> contents = new HashSet<>();
     }
 
@@ -162,56 +162,56 @@ final class ContentFiles {
 
     // Files that must stay.
 
-    synchronized Hold hold() {
-        Hold hold = new Hold();
-        holds.add(hold);
-        return hold;
+    synchronized Pin pin() {
+        Pin pin = new Pin();
+        pins.add(pin);
+        return pin;
     }
 
     /** From memory. */
-    synchronized void add(Hold hold, Collection<Sha256> more) {
+    synchronized void add(Pin pin, Collection<Sha256> more) {
         for (Sha256 sha256 : more) {
             Content content = contents.get(sha256);
-            hold.contents.add(content == null ? sha256 : content.sha256()); // the same object saves memory
+            pin.contents.add(content == null ? sha256 : content.sha256()); // the same object saves memory
         }
     }
 
-    /** The contents may be deleted, unless another hold has them. Idempotent. From memory. */
-    synchronized void release(Hold hold) {
-        holds.remove(hold);
+    /** The contents may be deleted, unless another pin has them. Idempotent. From memory. */
+    synchronized void release(Pin pin) {
+        pins.remove(pin);
     }
 
     /** Returns true if somebody needs this content and it is not here. From memory. */
     synchronized boolean isMissing(Sha256 sha256) {
-        return !contents.containsKey(sha256) && holds.stream().anyMatch(hold -> hold.contents.contains(sha256));
+        return !contents.containsKey(sha256) && pins.stream().anyMatch(pin -> pin.contents.contains(sha256));
     }
 
     /** Returns true if all contents are here. From memory. */
-    synchronized boolean isWhole(Hold hold) {
-        return contents.keySet().containsAll(hold.contents);
+    synchronized boolean isWhole(Pin pin) {
+        return contents.keySet().containsAll(pin.contents);
     }
 
     /** Returns true if a file was changed or damaged after all contents were here. Fast. From memory. */
-    synchronized boolean hasLost(Hold hold) {
-        return !Collections.disjoint(lost, hold.contents);
+    synchronized boolean hasLost(Pin pin) {
+        return !Collections.disjoint(lost, pin.contents);
     }
 
     /** Returns true if a content must be hashed before it is used. From memory. */
-    synchronized boolean hasDoubted(Hold hold) {
-        return !Collections.disjoint(doubted, hold.contents);
+    synchronized boolean hasDoubted(Pin pin) {
+        return !Collections.disjoint(doubted, pin.contents);
     }
 
-    /** Deletes all files that no hold has. */
+    /** Deletes all files that no pin has. */
     void collect() {
         changing.lock();
         try {
             List<Content> gone = new ArrayList<>();
             synchronized (this) {
-                Set<Sha256> held = new HashSet<>();
-                holds.forEach(hold -> held.addAll(hold.contents));
-                contents.values().removeIf(content -> !held.contains(content.sha256()) && gone.add(content));
+                Set<Sha256> pinned = new HashSet<>();
+                pins.forEach(pin -> pinned.addAll(pin.contents));
+                contents.values().removeIf(content -> !pinned.contains(content.sha256()) && gone.add(content));
                 gone.forEach(content -> known.remove(content.source(), content));
-                lost.retainAll(held);
+                lost.retainAll(pinned);
             }
             for (Content content : gone) {
                 disk.delete(content.name());
@@ -244,7 +244,7 @@ final class ContentFiles {
      *
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file does not exist
      */
-    Linked link(String name, Hold hold) throws StorageException {
+    Linked link(String name, Pin pin) throws StorageException {
         Seen seen = disk.look(name);
         if (seen == null || !seen.isFile()) {
             throw vanished(name);
@@ -254,7 +254,7 @@ final class ContentFiles {
         synchronized (this) {
             Content content = known.get(seen.stamp());
             if (content != null && !doubted.contains(content.sha256())) {
-                hold.contents.add(content.sha256());
+                pin.contents.add(content.sha256());
                 linked.content = content;
                 return linked;
             }
@@ -284,7 +284,7 @@ final class ContentFiles {
     }
 
     /** Hashes the file if it is not known, and adds it. */
-    Content identify(Linked linked, Hold hold) throws StorageException, InterruptedException {
+    Content identify(Linked linked, Pin pin) throws StorageException, InterruptedException {
         Content content = linked.content;
         String link = linked.link;
         if (content != null) {
@@ -308,7 +308,7 @@ final class ContentFiles {
                     "its file " + linked.name + " is still being changed, which a state machine must not do");
         }
         boolean isLink = linked.source.inode() == hashed.stamp().inode();
-        content = add(link, hashed.digests(), hashed.stamp(), isLink ? hashed.stamp() : linked.source, hold);
+        content = add(link, hashed.digests(), hashed.stamp(), isLink ? hashed.stamp() : linked.source, pin);
         linked.link = null;
         linked.content = content;
         return content;
@@ -327,23 +327,23 @@ final class ContentFiles {
     }
 
     /** Adds a durable file from {@code partial/}. It replaces another file with the same content. */
-    Content add(String partial, PrefixDigests whole, FileStamp stamp, FileStamp source, Hold hold)
+    Content add(String partial, PrefixDigests whole, FileStamp stamp, FileStamp source, Pin pin)
             throws StorageException {
         digests.save(whole);
         String name = DIRECTORY + "/" + whole.whole().hex() + "-" + stamp.modifiedNanos();
         Content content = new Content(whole.whole(), name, stamp, source);
-        move(partial, content, hold);
+        move(partial, content, pin);
         return content;
     }
 
     /** Renames a durable file to the name of {@code content}, and adds it. */
-    void move(String from, Content content, Hold hold) throws StorageException {
+    void move(String from, Content content, Pin pin) throws StorageException {
         changing.lock();
         try {
             disk.rename(from, content.name());
             Content before;
             synchronized (this) {
-                hold.contents.add(content.sha256());
+                pin.contents.add(content.sha256());
                 before = remember(content);
             }
             if (before != null && before.stamp().inode() == content.stamp().inode()) {

@@ -10,8 +10,8 @@ import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.ContentFiles.Content;
-import io.filereplication.store.ContentFiles.Hold;
 import io.filereplication.store.ContentFiles.Linked;
+import io.filereplication.store.ContentFiles.Pin;
 import io.filereplication.store.Disk.Seen;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
@@ -53,7 +53,7 @@ import org.slf4j.LoggerFactory;
  * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once.
  *
  * <p><b>Crash safety:</b> a file moves to {@code files/} when its bytes are durable. A list whose files are not all here belongs to an
- * unfinished download. The next start keeps the newest snapshots and the unfinished one, and deletes everything else.
+ * unfinished download. The next start deletes everything except the newest snapshots and the unfinished one.
  *
  * <p>Thread-safe. Methods marked "From memory" do no I/O.
  */
@@ -91,7 +91,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /** False if an earlier process began to receive the snapshot, and nobody has asked for it since. */
     private boolean isBegun;
     /** Contents that were received before their snapshot has begun, such as its list. */
-    private Hold early;
+    private Pin early;
 
     private final Map<NodeId, Lease> leases = new HashMap<>();
     private boolean willCollect;
@@ -100,8 +100,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /** A file of this node's own state machine. {@code name} and {@code md5} are as in {@link SnapshotFile}. */
     public record OwnFile(String name, Path path, @Nullable String md5) {}
 
-    /** A snapshot, whose list and files stay as long as its hold. */
-    private record Snapshot(SnapshotOffer offer, Hold hold) {
+    /** A snapshot, whose list and files stay as long as its pin. */
+    private record Snapshot(SnapshotOffer offer, Pin pin) {
         SnapshotId id() {
             return offer.id();
         }
@@ -126,7 +126,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         Writeback writeback = new Writeback(disk, scheduler);
         this.files = new ContentFiles(disk, room, writeback, scheduler, clock, log);
         this.arrivals = new ArrivingFiles(disk, room, writeback, files);
-        this.early = files.hold();
+        this.early = files.pin();
         restore();
     }
 
@@ -167,9 +167,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         for (String name : disk.list(LISTS)) {
             Snapshot found = restore(name);
             if (found != null) {
-                Snapshot other = (files.isWhole(found.hold()) ? snapshots : incomplete).put(found.id(), found);
+                Snapshot other = (files.isWhole(found.pin()) ? snapshots : incomplete).put(found.id(), found);
                 if (other != null) {
-                    files.release(other.hold());
+                    files.release(other.pin());
                 }
             }
         }
@@ -177,9 +177,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         if (newest != null && (snapshots.isEmpty() || newest.getKey().compareTo(snapshots.firstKey()) > 0)) {
             unfinished = newest.getValue();
         } else if (newest != null) {
-            files.release(newest.getValue().hold());
+            files.release(newest.getValue().pin());
         }
-        incomplete.values().forEach(old -> files.release(old.hold()));
+        incomplete.values().forEach(old -> files.release(old.pin()));
         collect(OFFERED);
         files.restoreDigests();
     }
@@ -222,10 +222,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     private Snapshot snapshotOf(SnapshotList list, Sha256 sha256, long listBytes) {
-        Hold hold = files.hold();
-        files.add(hold, List.of(sha256));
-        files.add(hold, list.files().stream().map(SnapshotFile::sha256).toList());
-        return new Snapshot(new SnapshotOffer(list.id(), sha256, listBytes, list.totalBytes()), hold);
+        Pin pin = files.pin();
+        files.add(pin, List.of(sha256));
+        files.add(pin, list.files().stream().map(SnapshotFile::sha256).toList());
+        return new Snapshot(new SnapshotOffer(list.id(), sha256, listBytes, list.totalBytes()), pin);
     }
 
     private static String placeOf(SnapshotId id, Sha256 list) {
@@ -243,19 +243,19 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             if (files.get(sha256, bytes.length) == null) {
                 String written = files.nextLink();
                 FileStamp stamp = write(written, bytes);
-                files.move(written, Content.of(sha256, placeOf(list.id(), sha256), stamp), snapshot.hold());
+                files.move(written, Content.of(sha256, placeOf(list.id(), sha256), stamp), snapshot.pin());
                 disk.sync(LISTS);
             }
             isOffered = true;
         } finally {
             if (!isOffered) {
-                files.release(snapshot.hold());
+                files.release(snapshot.pin());
             }
         }
         synchronized (this) {
             Snapshot before = snapshots.put(snapshot.id(), snapshot);
             if (before != null) {
-                files.release(before.hold());
+                files.release(before.pin());
             }
             if (unfinished != null && !isBegun && snapshot.id().compareTo(unfinished.id()) >= 0) {
                 endUnfinished();
@@ -279,7 +279,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /**
      * Offers a snapshot of this node's state machine. Links all files first, so that the state machine may delete its own, then
      * hashes those that are new. Does nothing if the snapshot is offered already, or if two newer ones are. The newest two snapshots are
-     * offered, and those that {@link #offered} was asked to keep.
+     * offered, and those that a member has a lease on.
      *
      * @throws StorageException if a file has vanished meanwhile, or cannot be linked and read; then nothing changes
      */
@@ -289,15 +289,15 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 return;
             }
         }
-        Hold hold = files.hold();
+        Pin pin = files.pin();
         List<Linked> links = new ArrayList<>();
         try {
             for (OwnFile file : own) {
-                links.add(files.link(nameOf(file.path()), hold));
+                links.add(files.link(nameOf(file.path()), pin));
             }
             List<SnapshotFile> listed = new ArrayList<>();
             for (int i = 0; i < own.size(); i++) {
-                Content content = files.identify(links.get(i), hold);
+                Content content = files.identify(links.get(i), pin);
                 requireMd5(own.get(i), content);
                 listed.add(new SnapshotFile(
                         own.get(i).name(),
@@ -310,7 +310,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             throw new StorageException(e.kind(), "Snapshot " + id + " is not offered to members: " + e.getMessage(), e);
         } finally {
             links.forEach(files::deleteLink);
-            files.release(hold);
+            files.release(pin);
             collect(OFFERED);
         }
     }
@@ -354,7 +354,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
      * Answers a member's question for snapshots, the newest first. From memory.
      *
      * @param needed the snapshot that the member is fetching, or the last entry that it has applied since; null: nothing. For the next
-     *     30 seconds this node keeps that snapshot, and {@link #leastNeeded} is at most its index
+     *     30 seconds the member has a lease: that snapshot stays, and {@link #leastNeeded} is at most its index
      */
     @Override
     public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
@@ -367,7 +367,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 leases.put(member, new Lease(needed, scheduler.nanoTime() + LEASE.toNanos()));
             }
             return snapshots.values().stream()
-                    .filter(snapshot -> !files.hasLost(snapshot.hold()) && !files.hasDoubted(snapshot.hold()))
+                    .filter(snapshot -> !files.hasLost(snapshot.pin()) && !files.hasDoubted(snapshot.pin()))
                     .map(Snapshot::offer)
                     .toList();
         }
@@ -420,9 +420,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         return files.get(file.sha256(), file.sizeBytes()) != null;
     }
 
-    /** Returns true if a snapshot is here, so that another one may need fewer files. From memory. */
+    /** Returns true if a whole or an unfinished snapshot is here, so that another one may need fewer files. From memory. */
     public synchronized boolean hasSnapshots() {
-        return !snapshots.isEmpty();
+        return !snapshots.isEmpty() || unfinished != null;
     }
 
     /** The size of the files in this list that are not here. */
@@ -470,7 +470,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
         String place = placeOf(id, list.sha256());
         if (!content.name().equals(place)) {
-            files.move(content.name(), Content.of(list.sha256(), place, content.stamp()), next.hold());
+            files.move(content.name(), Content.of(list.sha256(), place, content.stamp()), next.pin());
             disk.sync(LISTS);
         }
         collect(OFFERED);
@@ -491,12 +491,12 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
      * Makes the bytes of a received file durable, and closes it. {@code digests} were computed from its bytes. If the bytes cannot be made
      * durable, they are deleted.
      */
-    public void keep(PartialFile file, PrefixDigests digests) throws StorageException {
-        Hold hold;
+    public void finish(PartialFile file, PrefixDigests digests) throws StorageException {
+        Pin pin;
         synchronized (this) {
-            hold = early;
+            pin = early;
         }
-        arrivals.keep(file, digests, hold);
+        arrivals.finish(file, digests, pin);
     }
 
     /**
@@ -507,8 +507,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
      */
     public void complete(SnapshotId id, List<SnapshotFile> all, Path target) throws StorageException {
         SnapshotList list = SnapshotList.of(id, all);
-        Hold hold = files.hold();
-        files.add(hold, all.stream().map(SnapshotFile::sha256).toList());
+        Pin pin = files.pin();
+        files.add(pin, all.stream().map(SnapshotFile::sha256).toList());
         try {
             String top = nameOf(target);
             deleteTree(top);
@@ -519,7 +519,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             }
             arrivals.release();
         } finally {
-            files.release(hold);
+            files.release(pin);
             collect(OFFERED);
         }
     }
@@ -571,11 +571,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /** The files of the unfinished snapshot may be deleted, unless another one has them. Requires the lock. */
     private void endUnfinished() {
         if (unfinished != null) {
-            files.release(unfinished.hold());
+            files.release(unfinished.pin());
             unfinished = null;
         }
         files.release(early);
-        early = files.hold();
+        early = files.pin();
     }
 
     private void deleteTree(String name) throws StorageException {
@@ -602,9 +602,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             int place = 0;
             for (Snapshot snapshot : List.copyOf(snapshots.values())) {
                 boolean isOld = place >= newest && !needed.contains(snapshot.id());
-                if (isOld || files.hasLost(snapshot.hold())) {
+                if (isOld || files.hasLost(snapshot.pin())) {
                     snapshots.remove(snapshot.id());
-                    files.release(snapshot.hold());
+                    files.release(snapshot.pin());
                 } else {
                     isLeased |= place >= newest;
                     place++;

@@ -241,7 +241,7 @@ final class SnapshotDownloadTest {
         assertThat(peers.stores.get(B).leastNeeded()).isEqualTo(20);
 
         download.forget();
-        download.keepLog(id(33));
+        download.leaseLog(id(33));
         scheduler.runAll();
         assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(33);
         scheduler.advance(Duration.ofSeconds(31));
@@ -253,19 +253,19 @@ final class SnapshotDownloadTest {
     void theMembersKeepNoLogForAMemberThatAppliesNothingForAnHour() throws Exception {
         has(A, 20, FILES);
         for (int minute = 0; minute < 59; minute++) {
-            download.keepLog(id(33));
+            download.leaseLog(id(33));
             scheduler.advance(Duration.ofMinutes(1));
         }
-        download.keepLog(id(33));
+        download.leaseLog(id(33));
         scheduler.runAll();
         assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(33);
 
         scheduler.advance(Duration.ofMinutes(1));
-        download.keepLog(id(33));
+        download.leaseLog(id(33));
         scheduler.runAll();
         assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(Long.MAX_VALUE);
 
-        download.keepLog(id(34));
+        download.leaseLog(id(34));
         scheduler.runAll();
         assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(34);
     }
@@ -483,5 +483,60 @@ final class SnapshotDownloadTest {
         assertThat(seen.get(0).source()).isEqualTo(A);
         assertThat(seen.get(0).receivedBytes()).isEqualTo(2L * MIB);
         assertThat(seen.get(0).remaining()).isEqualTo(Duration.ofSeconds(15));
+    }
+
+    @Test
+    void theLeaseOfADownloadIsNotReplacedByThatOfTheLastInstallation() throws Exception {
+        has(A, 20, FILES);
+        download.need(15);
+        scheduler.runAll();
+
+        download.leaseLog(id(7));
+        scheduler.runAll();
+        assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(20);
+        download.endLease();
+        scheduler.runAll();
+        assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(20);
+
+        download.forgetUpTo(20);
+        scheduler.runAll();
+        assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(Long.MAX_VALUE);
+    }
+
+    @Test
+    void anInterruptedDownloadCountsWhenItsSnapshotIsGone() throws Exception {
+        has(A, 20, FILES);
+        peers.hook = () -> {
+            if (peers.asked.size() > 2) { // the list, and the largest file
+                peers.down.add(A);
+            }
+        };
+        download.need(1);
+        scheduler.runAll();
+        peers.hook = () -> {};
+        scheduler.advance(Duration.ofMinutes(1));
+        has(A, 30, FILES);
+        has(A, 40, FILES);
+        has(B, 41, Map.of("other", bytes(5 * MIB, 7)));
+
+        peers.down.clear();
+        scheduler.advance(Duration.ofSeconds(20));
+
+        assertDownloaded(40, FILES);
+        assertThat(peers.sentBytes).isLessThan(5 * MIB + 2_000);
+    }
+
+    @Test
+    void anUnexpectedFailureDoesNotEndTheDownload() throws Exception {
+        has(A, 20, FILES);
+        peers.hook = () -> {
+            peers.hook = () -> {};
+            throw new IllegalStateException("expected by the test");
+        };
+
+        download.need(1);
+        scheduler.advance(Duration.ofSeconds(1));
+
+        assertDownloaded(20, FILES);
     }
 }

@@ -114,7 +114,7 @@ final class SnapshotCrashTest {
             file.truncate(0);
             file.append(ByteBuffer.wrap(content));
         }
-        store.keep(file, digests(content));
+        store.finish(file, digests(content));
     }
 
     @ParameterizedTest

@@ -88,7 +88,7 @@ final class SnapshotStoreTest {
     private void receive(byte[] content) throws StorageException {
         PartialFile file = store.receive(entry(content));
         file.append(ByteBuffer.wrap(content));
-        store.keep(file, digests(content));
+        store.finish(file, digests(content));
     }
 
     @Test
@@ -440,10 +440,7 @@ final class SnapshotStoreTest {
     void alreadyKnownContentNeedsNoBytes() throws Exception {
         byte[] content = bytes(2 * MIB, 1);
         store.add(id(1), List.of(own("f", content)));
-        try (PartialFile file = store.receive(entry(content))) {
-            assertThat(file.digests()).isEqualTo(digests(content));
-            store.keep(file, digests(content));
-        }
+        assertThat(store.has(entry(content))).isTrue();
         assertThat(isServed(content)).isTrue();
     }
 
@@ -479,7 +476,7 @@ final class SnapshotStoreTest {
         PartialFile file = store.receive(entry(content));
         ByteBuffer all = ByteBuffer.allocate(content.length);
         while (file.read(all, all.position()) > 0) {}
-        store.keep(file, digests(content));
+        store.finish(file, digests(content));
         store.complete(id(5), files(content), target());
         restart(disk.losePower());
         assertThat(isServed(content)).isTrue();

@@ -28,22 +28,21 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, and small ones share
- * one. If a member fails, the next one is asked for the rest. The round ends when each file is here or was refused by all members.
+ * one. If a member fails, the next one is asked for the rest. The attempt ends when each file is here or was refused by all members.
  *
  * <p>Thread-safe.
  */
-final class Round {
+final class Attempt {
     /** Number of exchanges at a time. */
     static final int EXCHANGES = 4;
 
-    private static final Logger LOG = LoggerFactory.getLogger(Round.class);
+    private static final Logger LOG = LoggerFactory.getLogger(Attempt.class);
     /** Maximum size of the small files in one exchange. */
     private static final long BATCH_BYTES = 16 << 20;
 
@@ -55,7 +54,6 @@ final class Round {
     private final Questions members;
     private final Scheduler scheduler;
     private final NodeLog log;
-    private final Consumer<Round> onEnd;
 
     /** Bytes of the snapshot that are here. */
     private final AtomicLong here = new AtomicLong();
@@ -73,27 +71,24 @@ final class Round {
     private int workers;
     /** The number of exchanges with each member. */
     private final Map<NodeId, Integer> exchanges = new TreeMap<>();
-    /** Members that could not be reached. */
-    private final Set<NodeId> lost = new HashSet<>();
+
+    private final Set<NodeId> unreachable = new HashSet<>();
 
     private final Map<NodeId, String> reasons = new TreeMap<>();
 
-    /** {@code onEnd} runs once, on a worker, when nothing of this round is running any more. */
-    Round(
+    Attempt(
             SnapshotOffer offer,
             SnapshotStore store,
             Fetcher fetcher,
             Questions members,
             Scheduler scheduler,
-            NodeLog log,
-            Consumer<Round> onEnd) {
+            NodeLog log) {
         this.offer = offer;
         this.store = store;
         this.fetcher = fetcher;
         this.members = members;
         this.scheduler = scheduler;
         this.log = log;
-        this.onEnd = onEnd;
     }
 
     SnapshotOffer offer() {
@@ -110,7 +105,7 @@ final class Round {
         return files;
     }
 
-    /** Ends the round soon. */
+    /** Ends the attempt soon. */
     void cancel() {
         isCancelled = true;
     }
@@ -128,7 +123,7 @@ final class Round {
         return !isStopped() && !isIncomplete;
     }
 
-    /** The failure of this node's disk that has ended the round, or null. */
+    /** The failure of this node's disk that has ended the attempt, or null. */
     @Nullable
     StorageException failure() {
         return failure;
@@ -158,7 +153,7 @@ final class Round {
             return fetch(List.of(listOf(offer)))
                     ? store.missingBytes(listOf(offer).entry())
                     : Long.MAX_VALUE;
-        } catch (StorageException e) {
+        } catch (StorageException | RuntimeException e) {
             LOG.debug("Cannot look at the list of snapshot {}", offer.id(), e);
             return Long.MAX_VALUE;
         } catch (InterruptedException e) {
@@ -167,8 +162,8 @@ final class Round {
         }
     }
 
-    /** Fetches the list, and starts workers for the files. */
-    void run() {
+    /** Fetches the list, and starts workers for the files. {@code onEnd} runs once, when all of them have ended. */
+    void run(Runnable onEnd) {
         int count = 0;
         try {
             if (fetch(List.of(listOf(offer)))) {
@@ -182,12 +177,14 @@ final class Round {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             cancel();
+        } catch (RuntimeException e) {
+            failUnexpectedly(e);
         }
         if (count == 0) {
-            onEnd.accept(this);
+            onEnd.run();
         }
         for (int i = 0; i < count; i++) {
-            scheduler.executeSoon(this::work);
+            scheduler.executeSoon(() -> work(onEnd));
         }
     }
 
@@ -225,7 +222,7 @@ final class Round {
         }
     }
 
-    private void work() {
+    private void work(Runnable onEnd) {
         try {
             for (List<SnapshotFile> job = nextJob(); job != null; job = nextJob()) {
                 if (!fetch(job)) {
@@ -238,16 +235,20 @@ final class Round {
             Thread.currentThread().interrupt();
             cancel();
         } catch (RuntimeException e) {
-            log.error(LOG, "the download of a snapshot failed unexpectedly", e);
-            failure = new StorageException("An unexpected failure: " + e, e);
+            failUnexpectedly(e);
         }
         boolean isLast;
         synchronized (this) {
             isLast = --workers == 0;
         }
         if (isLast) {
-            onEnd.accept(this);
+            onEnd.run();
         }
+    }
+
+    private void failUnexpectedly(RuntimeException e) {
+        log.error(LOG, "the download of a snapshot failed unexpectedly", e);
+        failure = new StorageException("An unexpected failure: " + e, e);
     }
 
     private synchronized @Nullable List<SnapshotFile> nextJob() {
@@ -266,13 +267,7 @@ final class Round {
         }
 
         boolean isWhole() {
-            return file.digests() != null
-                    || hasher.digestSoFar().equals(file.entry().sha256());
-        }
-
-        PrefixDigests digests() {
-            PrefixDigests known = file.digests();
-            return known == null ? hasher.digests() : known;
+            return hasher.digestSoFar().equals(file.entry().sha256());
         }
     }
 
@@ -289,7 +284,7 @@ final class Round {
                     resume(item);
                 }
             }
-            keep(open);
+            finish(open);
             while (!open.isEmpty() && !isStopped()) {
                 NodeId peer = take(tried);
                 if (peer == null) {
@@ -300,7 +295,7 @@ final class Round {
                 } finally {
                     release(peer);
                 }
-                keep(open);
+                finish(open);
             }
             return open.isEmpty();
         } finally {
@@ -310,9 +305,7 @@ final class Round {
 
     /** Hashes the bytes that an earlier attempt left, up to the last whole chunk. */
     private void resume(Item item) throws StorageException, InterruptedException {
-        if (item.file.digests() != null) {
-            return;
-        }
+
         long size = item.file.entry().sizeBytes();
         long length = item.file.length();
         long useful = length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
@@ -344,13 +337,13 @@ final class Round {
     }
 
     /** Makes the whole ones of these files durable, and removes them from the list. */
-    private void keep(List<Item> open) throws StorageException {
+    private void finish(List<Item> open) throws StorageException {
         List<Item> whole = open.stream().filter(Item::isWhole).toList();
         open.removeAll(whole);
         List<StorageException> failures = new ArrayList<>();
         scheduler.forEach(whole, item -> {
             try {
-                store.keep(item.file, item.digests());
+                store.finish(item.file, item.hasher.digests());
             } catch (StorageException e) {
                 synchronized (failures) {
                     failures.add(e);
@@ -370,7 +363,7 @@ final class Round {
         Map<NodeId, List<SnapshotOffer>> offers = members.offers();
         synchronized (this) {
             NodeId best = offers.keySet().stream()
-                    .filter(peer -> !tried.contains(peer) && !lost.contains(peer))
+                    .filter(peer -> !tried.contains(peer) && !unreachable.contains(peer))
                     .min(Comparator.comparing((NodeId peer) ->
                                     !offers.getOrDefault(peer, List.of()).contains(offer))
                             .thenComparing(peer -> exchanges.getOrDefault(peer, 0)))
@@ -411,7 +404,7 @@ final class Round {
         synchronized (this) {
             reasons.put(peer, reason.kind().documentedName().replace('_', ' '));
             switch (reason.kind()) {
-                case UNREACHABLE, AUTHENTICATION, UNSUPPORTED_VERSION -> lost.add(peer);
+                case UNREACHABLE, AUTHENTICATION, UNSUPPORTED_VERSION -> unreachable.add(peer);
                 default -> {}
             }
         }
