@@ -63,7 +63,7 @@ public final class RocksStateMachine extends BaseStateMachine {
     private volatile @Nullable SnapshotInfo latest;
     private Path snapshots = Path.of("sm");
     private Path live = Path.of("db");
-    private int kept = 1;
+    private int retained = 1;
 
     @Override
     public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
@@ -71,7 +71,7 @@ public final class RocksStateMachine extends BaseStateMachine {
         snapshots = storage.getStorageDir().getStateMachineDir().toPath();
         // Not below sm, because Ratis replaces that directory when it installs a snapshot.
         live = storage.getStorageDir().getRoot().toPath().resolve("db");
-        kept = Math.max(1, RaftServerConfigKeys.Snapshot.retentionFileNum(server.getProperties()));
+        retained = Math.max(1, RaftServerConfigKeys.Snapshot.retentionFileNum(server.getProperties()));
         getLifeCycle().startAndTransition(this::loadNewestCheckpoint, IOException.class);
     }
 
@@ -167,7 +167,7 @@ public final class RocksStateMachine extends BaseStateMachine {
         }
         fsync(snapshots);
         latest = snapshot(checkpoint);
-        deleteAllBut(checkpoints().stream().limit(kept).toList());
+        deleteAllBut(checkpoints().stream().limit(retained).toList());
         return applied.getIndex();
     }
 

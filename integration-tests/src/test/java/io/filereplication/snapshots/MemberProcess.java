@@ -1,5 +1,6 @@
 package io.filereplication.snapshots;
 
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -11,31 +12,42 @@ import org.apache.ratis.protocol.RaftPeer;
 
 /**
  * A main class for a member in a process of its own, which ends without any clean-up when its state machine reaches a step of an installation:
- * {@code MemberProcess DIRECTORY STEP BANDWIDTH GROUP SELF PEER...}. Instead of a step, there can be a number of milliseconds after the start. A
+ * {@code MemberProcess DIRECTORY STEP NUMBER BANDWIDTH GROUP SELF PEER...}. Instead of a step, there can be a number of milliseconds after the start. A
  * peer is {@code id,raft-address,stream-address}.
  */
 public final class MemberProcess {
     /** Exit code of a process that has reached its step. */
     static final int REACHED = 9;
 
+    /** Exit code of a process that has applied a number beyond {@code NUMBER} before its step. */
+    static final int CAUGHT_UP = 8;
+
     private MemberProcess() {}
+
+    /** Returns true if the server runs or the process has ended. Earlier writes would only slow down the start of its JVM. */
+    static boolean hasStarted(Process process) throws IOException {
+        return !process.isAlive() || process.getInputStream().available() > 0;
+    }
 
     public static void main(String[] args) throws Exception {
         String last = args[1];
-        RaftGroupId group = RaftGroupId.valueOf(UUID.fromString(args[3]));
+        RaftGroupId group = RaftGroupId.valueOf(UUID.fromString(args[4]));
         List<RaftPeer> peers = new ArrayList<>();
-        for (String peer : List.of(args).subList(5, args.length)) {
+        for (String peer : List.of(args).subList(6, args.length)) {
             peers.add(parse(peer));
         }
-        SnapshotMember member = new SnapshotMember(parse(args[4]), Path.of(args[0]), SnapshotCluster.properties());
-        member.limitDownloads(OptionalLong.of(Long.parseLong(args[2])));
+        SnapshotMember member = new SnapshotMember(parse(args[5]), Path.of(args[0]), SnapshotCluster.properties());
+        member.limitDownloads(OptionalLong.of(Long.parseLong(args[3])));
         member.controls.steps = step -> {
             boolean isNew = !step.equals("apply") || member.numbers(group).installed() > 0;
             if (step.equals(last) && isNew) {
                 Runtime.getRuntime().halt(REACHED);
+            } else if (member.numbers(group).state().last() > Long.parseLong(args[2])) {
+                Runtime.getRuntime().halt(CAUGHT_UP);
             }
         };
         member.start(RaftGroup.valueOf(group, peers));
+        System.out.println("started");
         if (last.matches("\\d+")) {
             Thread.sleep(Long.parseLong(last));
             Runtime.getRuntime().halt(REACHED);

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.Random;
+import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
@@ -30,21 +30,18 @@ import org.apache.ratis.util.LifeCycle;
  * An ordinary state machine that finds lost and invented writes. Each log entry {@code n17=17} has the next number. The state has a hash of all
  * applied entries, so members with the same hash have applied the same entries in the same order.
  *
- * <p>A snapshot is a directory with several files. By default the state machine keeps one snapshot, which is the hardest case for a transfer.
+ * <p>A snapshot is a directory with several files. The state machine has only the newest one, which is the hardest case for a transfer.
  */
 final class NumbersStateMachine extends BaseStateMachine {
     /** Settings that tests change, also while the state machine runs. */
     static final class Controls {
         /** Takes no snapshots, so the log is not purged. */
-        volatile boolean holdsSnapshots;
+        volatile boolean skipsSnapshots;
         /** The time that each log entry takes. */
         volatile long applyMillis;
         /** Size of the part that differs in each snapshot. */
         volatile int changingBytes = 4_096;
-        /** Size of the part that all snapshots share. */
-        volatile int commonBytes = 4_096;
 
-        volatile int kept = 1;
         /** Hears where the state machine is: {@code pause}, {@code reinitialize}, {@code reinitialized}, {@code apply}. */
         volatile Steps steps = step -> {};
     }
@@ -150,7 +147,7 @@ final class NumbersStateMachine extends BaseStateMachine {
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
         SnapshotInfo newest = latest;
-        if (controls.holdsSnapshots || getLifeCycleState() != LifeCycle.State.RUNNING || applied.getIndex() < 0) {
+        if (controls.skipsSnapshots || getLifeCycleState() != LifeCycle.State.RUNNING || applied.getIndex() < 0) {
             return newest == null ? RaftLog.INVALID_LOG_INDEX : newest.getIndex();
         } else if (newest != null && newest.getIndex() == applied.getIndex()) {
             return applied.getIndex();
@@ -158,7 +155,7 @@ final class NumbersStateMachine extends BaseStateMachine {
         Path taken = directory.resolve(String.format("%010d-%d", applied.getIndex(), applied.getTerm()));
         Files.createDirectories(taken.resolve("parts"));
         Files.write(taken.resolve("parts/changing"), bytes(applied.getIndex(), controls.changingBytes));
-        Files.write(taken.resolve("parts/common"), bytes(0, controls.commonBytes));
+        Files.write(taken.resolve("parts/common"), bytes(0, 4_096));
         Files.write(taken.resolve("empty"), new byte[0]);
         Files.writeString(taken.resolve("state"), state.toString(), StandardCharsets.US_ASCII);
         latest = snapshot(taken);
@@ -166,7 +163,7 @@ final class NumbersStateMachine extends BaseStateMachine {
         try (Stream<Path> children = Files.list(directory)) {
             all = children.sorted().toList();
         }
-        for (Path old : all.subList(0, Math.max(0, all.size() - controls.kept))) {
+        for (Path old : all.subList(0, all.size() - 1)) {
             FileUtils.deleteFully(old);
         }
         return applied.getIndex();
@@ -174,7 +171,7 @@ final class NumbersStateMachine extends BaseStateMachine {
 
     private static byte[] bytes(long seed, int count) {
         byte[] bytes = new byte[count];
-        new Random(seed).nextBytes(bytes);
+        new SplittableRandom(seed).nextBytes(bytes);
         return bytes;
     }
 

@@ -1,5 +1,7 @@
 package io.filereplication.snapshots;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -24,6 +26,7 @@ class SnapshotCampaignIT {
     Path directory;
 
     private final Random random = new Random(SEED);
+    private SnapshotMember lastAway;
 
     @Test
     @Timeout(value = 4, unit = TimeUnit.HOURS)
@@ -32,34 +35,45 @@ class SnapshotCampaignIT {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
             cluster.writer().write(20);
             for (int round = 1; round <= ROUNDS; round++) {
+                long begun = System.nanoTime();
                 String events = "round " + round + " of seed " + SEED;
                 try {
                     events += ": " + round(cluster);
                     cluster.assertNothingLost();
+                    // No lease stops the purges for ever.
+                    cluster.members().forEach(member -> member.controls.changingBytes = 1);
+                    cluster.writeUntilPurged(cluster.leader().logEnd(cluster.id()), cluster.leader());
                 } catch (AssertionError | IllegalStateException e) {
                     throw new AssertionError("In " + events, e);
                 }
-                System.out.println(events);
+                System.out.println(events + "; " + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun) + " ms");
             }
         }
     }
 
     /** Returns what happened. */
     private String round(SnapshotCluster cluster) throws Exception {
+        SnapshotMember away = anyOf(cluster.members());
+        if (away == lastAway) {
+            // The last purge may have come before the end of its lease, which would now last for 30 s.
+            cluster.writeUntilPurged(cluster.leader().logEnd(cluster.id()), cluster.leader());
+        }
+        lastAway = away;
         for (SnapshotMember member : cluster.members()) {
             member.controls.changingBytes = 1 << (10 + random.nextInt(12));
         }
-        SnapshotMember away = anyOf(cluster.members());
+
         StringBuilder events = new StringBuilder(away.peer().getId() + " goes away");
         long end = away.logEnd(cluster.id());
         away.stop();
         cluster.writeUntilPurged(end, cluster.leader());
-        cluster.writer().beginWriting(random.nextInt(30));
+        int pauseMillis = random.nextInt(30);
         away.limitDownloads(
                 random.nextBoolean() ? OptionalLong.empty() : OptionalLong.of(1 << (18 + random.nextInt(4))));
         for (int kills = random.nextInt(5) - 2; kills > 0; kills--) {
-            events.append(", is killed at ").append(killedAtSomeStep(cluster, away));
+            events.append(", is killed at ").append(killedAtSomeStep(cluster, away, pauseMillis));
         }
+        cluster.writer().beginWriting(pauseMillis);
         away.start(cluster.group());
         if (random.nextBoolean()) {
             SnapshotMember next = anyOf(cluster.followers());
@@ -83,13 +97,21 @@ class SnapshotCampaignIT {
     }
 
     /** Runs the member in a process of its own, until it reaches a step or for a random time. */
-    private String killedAtSomeStep(SnapshotCluster cluster, SnapshotMember member)
+    private String killedAtSomeStep(SnapshotCluster cluster, SnapshotMember member, int pauseMillis)
             throws IOException, InterruptedException {
         String step = random.nextBoolean() ? anyOf(STEPS) : Integer.toString(random.nextInt(LONGEST_LIFE_MILLIS));
-        Process process = member.startProcess(cluster.group(), step);
-        // It may need no second installation, and then does not reach the step.
-        boolean reached = process.waitFor(4 * LONGEST_LIFE_MILLIS, TimeUnit.MILLISECONDS);
-        process.destroyForcibly().waitFor(10, TimeUnit.SECONDS);
-        return reached ? step : "no step";
+        Process process =
+                member.startProcess(cluster.group(), step, cluster.writer().acknowledged());
+        try {
+            cluster.await("the process runs", () -> MemberProcess.hasStarted(process));
+            cluster.writer().beginWriting(pauseMillis);
+            cluster.await("the process ends", () -> !process.isAlive());
+        } finally {
+            process.destroyForcibly().waitFor(10, TimeUnit.SECONDS);
+        }
+        cluster.writer().endWriting();
+        // It may need no second installation, and then catches up without the step.
+        assertThat(process.exitValue()).isIn(MemberProcess.REACHED, MemberProcess.CAUGHT_UP);
+        return process.exitValue() == MemberProcess.REACHED ? step : "a new entry";
     }
 }

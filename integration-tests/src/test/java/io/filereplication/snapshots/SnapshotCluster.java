@@ -11,7 +11,9 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -37,6 +39,10 @@ import org.awaitility.core.ConditionTimeoutException;
 final class SnapshotCluster implements AutoCloseable {
     static final Duration PATIENCE = Duration.ofSeconds(60);
     static final int SNAPSHOT_EVERY = 30;
+    static final int SLOW_BYTES = 3_000_000;
+
+    /** With this limit, a download of {@link #SLOW_BYTES} takes several seconds. */
+    static final OptionalLong SLOWLY = OptionalLong.of(600_000);
 
     final RaftProperties properties = properties();
     private final Path directory;
@@ -181,7 +187,10 @@ final class SnapshotCluster implements AutoCloseable {
         await("the log after " + index + " is purged", () -> {
             for (SnapshotMember member : whose) {
                 if (member.logStart(in) <= index + 1) {
-                    writer(in).write(10);
+                    // If the entries are enough, a lease delays the purge. Ratis looks again with each entry.
+                    boolean isLeased = member.logEnd(in) > index + 3 * SNAPSHOT_EVERY;
+                    writer(in).write(isLeased ? 1 : 5);
+                    TimeUnit.MILLISECONDS.sleep(isLeased ? 200 : 0);
                     return false;
                 }
             }
@@ -283,8 +292,10 @@ final class SnapshotCluster implements AutoCloseable {
         for (NumberWriter writer : writers.values()) {
             writer.close();
         }
-        for (SnapshotMember member : members) {
-            member.close();
-        }
+        // A server mostly waits while it closes. Each member limits that time.
+        members.stream()
+                .map(member -> CompletableFuture.runAsync(member::close, task -> new Thread(task).start()))
+                .toList()
+                .forEach(CompletableFuture::join);
     }
 }

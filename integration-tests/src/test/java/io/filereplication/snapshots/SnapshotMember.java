@@ -175,26 +175,24 @@ final class SnapshotMember implements AutoCloseable {
         return division(group).getRaftLog().getNextIndex() - 1;
     }
 
-    /** Runs this stopped member in a process of its own, which ends at this step of its next installation. The caller ends it otherwise. */
-    Process startProcess(RaftGroup group, String lastStep) throws IOException {
+    /** Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it has passed this number. */
+    Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException {
         List<String> command = new ArrayList<>(List.of(
                 Path.of(System.getProperty("java.home"), "bin/java").toString(),
                 "-Xmx300m",
                 "-XX:TieredStopAtLevel=1",
                 "-XX:+UseSerialGC",
-                // RocksDB's library is written there, and stays when the process is killed.
-                "-Djava.io.tmpdir=" + directory.getParent(),
                 "-cp",
                 System.getProperty("java.class.path"),
                 MemberProcess.class.getName(),
                 directory.toString(),
                 lastStep,
+                Long.toString(lastNumber),
                 Long.toString(incoming.orElse(Long.MAX_VALUE)),
                 group.getGroupId().getUuid().toString(),
                 MemberProcess.format(peer)));
         group.getPeers().forEach(member -> command.add(MemberProcess.format(member)));
         return new ProcessBuilder(command)
-                .redirectOutput(ProcessBuilder.Redirect.INHERIT)
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
     }

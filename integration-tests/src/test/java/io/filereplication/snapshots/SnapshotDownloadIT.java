@@ -1,0 +1,123 @@
+package io.filereplication.snapshots;
+
+import static io.filereplication.snapshots.SnapshotCluster.SLOWLY;
+import static io.filereplication.snapshots.SnapshotCluster.SLOW_BYTES;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Path;
+import java.util.OptionalLong;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Slow downloads of snapshots, during which the log is purged, the leader changes, or the sources restart. */
+@Timeout(value = 240, unit = TimeUnit.SECONDS)
+class SnapshotDownloadIT {
+    @TempDir
+    Path directory;
+
+    /** The leader's snapshot is too old for its own log. Ratis cannot send a newer one. */
+    @Test
+    void takesTheNewestSnapshotFromAnyMember() throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+            cluster.writer().write(20);
+            SnapshotMember away = cluster.followerThatNeedsASnapshot();
+            SnapshotMember leader = cluster.leader();
+            leader.controls.skipsSnapshots = true;
+            SnapshotMember other = cluster.followers().get(0);
+            long newest = cluster.takeSnapshot(other);
+            cluster.writer().write(60);
+            away.controls.skipsSnapshots = true;
+            away.start(cluster.group());
+            cluster.assertNothingLost();
+            assertThat(away.numbers(cluster.id()).getLatestSnapshot().getIndex())
+                    .isGreaterThanOrEqualTo(newest);
+        }
+    }
+
+    /** Without a lease on the log, each snapshot is too old when it is complete. */
+    @Test
+    void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile() throws Exception {
+        try (SnapshotCluster cluster =
+                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+            cluster.writer().write(20);
+            SnapshotMember away = cluster.followerThatNeedsASnapshot();
+            away.limitDownloads(SLOWLY);
+            cluster.writer().beginWriting(10);
+            away.start(cluster.group());
+            cluster.await("installed", () -> away.numbers(cluster.id()).installed() > 0);
+            away.limitDownloads(OptionalLong.empty());
+            cluster.writer().endWriting();
+            cluster.assertNothingLost();
+            assertThat(away.numbers(cluster.id()).installed()).isEqualTo(1);
+            // The lease ends: the log is purged again.
+            cluster.writeUntilPurged(cluster.leader().logEnd(cluster.id()), cluster.leader());
+        }
+    }
+
+    /** Compared with the log of the old leader. */
+    enum LogOfNewLeader {
+        BEGINS_EARLIER,
+        IS_WHOLE,
+        BEGINS_LATER
+    }
+
+    /** Ratis 3.3.0 itself then waits for ever for the end of the installation. */
+    @ParameterizedTest
+    @EnumSource
+    void theLeaderChangesDuringADownload(LogOfNewLeader kind) throws Exception {
+        try (SnapshotCluster cluster =
+                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+            SnapshotMember old = cluster.leader();
+            SnapshotMember away = cluster.followers().get(0);
+            SnapshotMember next = cluster.followers().get(1);
+            next.controls.skipsSnapshots = kind == LogOfNewLeader.IS_WHOLE;
+            cluster.writer().write(20);
+            long end = away.logEnd(cluster.id());
+            away.stop();
+            cluster.writeUntilPurged(end + SnapshotCluster.SNAPSHOT_EVERY, old);
+            if (kind == LogOfNewLeader.BEGINS_EARLIER) {
+                cluster.writeUntilPurged(end + SnapshotCluster.SNAPSHOT_EVERY, next);
+                next.controls.skipsSnapshots = true;
+                cluster.writeUntilPurged(next.logStart(cluster.id()) + SnapshotCluster.SNAPSHOT_EVERY, old);
+            } else if (kind == LogOfNewLeader.BEGINS_LATER) {
+                old.controls.skipsSnapshots = true;
+                cluster.writeUntilPurged(old.logStart(cluster.id()) + SnapshotCluster.SNAPSHOT_EVERY, next);
+            }
+            away.limitDownloads(SLOWLY);
+            away.start(cluster.group());
+            cluster.await("the download begins", away::isDownloading);
+            cluster.transferLeadership(next);
+            cluster.writer().write(5);
+            away.limitDownloads(OptionalLong.empty());
+            cluster.assertNothingLost();
+            cluster.restart(away);
+            cluster.writer().write(5);
+            cluster.assertNothingLost();
+        }
+    }
+
+    /** The members that have the snapshot go away in the middle of the download, one after the other. */
+    @Test
+    void continuesWhenTheSourcesRestart() throws Exception {
+        try (SnapshotCluster cluster =
+                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+            cluster.writer().write(20);
+            SnapshotMember away = cluster.followerThatNeedsASnapshot();
+            away.limitDownloads(SLOWLY);
+            away.start(cluster.group());
+            cluster.await("the download begins", away::isDownloading);
+            for (SnapshotMember source : cluster.members()) {
+                if (source != away) {
+                    cluster.restart(source);
+                }
+            }
+            away.limitDownloads(OptionalLong.empty());
+            cluster.writer().write(5);
+            cluster.assertNothingLost();
+        }
+    }
+}
