@@ -20,7 +20,7 @@ class SnapshotCampaignIT {
     private static final int ROUNDS = Integer.getInteger("snapshots.rounds", 4);
     private static final long SEED = Long.getLong("snapshots.seed", System.nanoTime());
     private static final List<String> STEPS = List.of("pause", "reinitialize", "reinitialized", "apply");
-    private static final int LONGEST_LIFE_MILLIS = 3_000;
+    private static final int LONGEST_LIFE_MILLIS = 1_500;
 
     @TempDir
     Path directory;

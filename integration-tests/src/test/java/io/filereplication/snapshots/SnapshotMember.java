@@ -176,15 +176,9 @@ final class SnapshotMember implements AutoCloseable {
     }
 
     /** Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it has passed this number. */
-    Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException {
-        List<String> command = new ArrayList<>(List.of(
-                Path.of(System.getProperty("java.home"), "bin/java").toString(),
-                "-Xmx300m",
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
-                "-cp",
-                System.getProperty("java.class.path"),
-                MemberProcess.class.getName(),
+    Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException, InterruptedException {
+        List<String> command = MemberProcess.java();
+command.addAll(List.of(MemberProcess.class.getName(),
                 directory.toString(),
                 lastStep,
                 Long.toString(lastNumber),
@@ -197,7 +191,9 @@ final class SnapshotMember implements AutoCloseable {
                 .start();
     }
 
-    /** Some bytes of a snapshot's file are here, but not all of them. */
+    boolean needsSnapshot(RaftGroupId group) { return plugin.snapshotDownload(group).isPresent(); }
+
+/** Some bytes of a snapshot's file are here, but not all of them. */
     boolean isDownloading() throws IOException {
         try (Stream<Path> files = Files.walk(directory)) {
             return files.anyMatch(file ->
