@@ -6,8 +6,8 @@ import java.util.List;
 
 /** The main class: {@code Benchmarks NAME}. {@code -Dbenchmark.quick=true} makes the benchmark smaller. */
 public final class Benchmarks {
-    private static final List<String> NAMES =
-            List.of("manifest", "transfer", "disk", "small-files", "latency", "snapshots", "large-snapshot");
+    private static final List<String> NAMES = List.of(
+            "manifest", "transfer", "disk", "small-files", "latency", "snapshots", "large-snapshot", "large-manifest");
 
     private Benchmarks() {}
 
@@ -41,6 +41,7 @@ public final class Benchmarks {
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();
+            case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();
             default -> throw new IllegalArgumentException(name);
         }
     }

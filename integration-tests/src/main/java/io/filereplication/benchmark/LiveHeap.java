@@ -22,7 +22,8 @@ final class LiveHeap implements AutoCloseable {
         }
     }
 
-    private static long used() {
+    /** The heap in use now. */
+    static long used() {
         System.gc();
         return ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed();
     }

@@ -1,282 +1,280 @@
 package io.filereplication.benchmark;
 
-import io.filereplication.cluster.FreePorts;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
+import java.util.function.ToDoubleFunction;
 import java.util.stream.Stream;
 
 /**
  * The benchmarks {@code snapshots} and {@code large-snapshot}: a member with an empty or older disk gets the snapshot of a store on RocksDB, from
- * Ratis itself and from the plugin. Both use the same files of the same two members.
+ * Ratis itself and from the plugin. Both use the same files of the same leader. The member is a listener, so the group needs no third process.
  */
 final class SnapshotsBenchmark {
-    static final int VALUE_BYTES = 1 << 20;
-    private static final long PATIENCE_NANOS = TimeUnit.MINUTES.toNanos(5);
-    private static final int POLL_MILLIS = 5;
-    private static final String LARGE_HEAP = "-Xmx3g";
+    private static final long PATIENCE_NANOS = TimeUnit.MINUTES.toNanos(6);
+    private static final int POLL_MILLIS = 20;
 
     private final Workspace workspace;
     private final Report report;
     private final boolean quick;
-    private final int values;
-    private final List<String> peers = new ArrayList<>();
-    private Path directory = Path.of("");
-    private long snapshot;
-    private String heap = LARGE_HEAP;
+    private final String leaderPeer = ChildNode.newPeer(1);
+    private final String memberPeer = ChildNode.newPeer(2);
+    private final Path directory;
+    private final Path leaderHome;
+    private String heap = "-Xmx3g";
 
-    SnapshotsBenchmark(Workspace workspace, Report report, boolean quick) {
+    /** The number of values in the leader's snapshot. */
+    private int values;
+
+    /** The log index of the leader's snapshot. */
+    private long snapshot;
+
+    SnapshotsBenchmark(Workspace workspace, Report report, boolean quick) throws IOException {
         this.workspace = workspace;
         this.report = report;
         this.quick = quick;
-        this.values = quick ? 200 : 1_000;
-        for (int i = 1; i <= 3; i++) {
-            peers.add("n" + i + "," + FreePorts.next() + "," + FreePorts.next());
-        }
+        this.directory = workspace.onDisk("snapshots");
+        this.leaderHome = directory.resolve("leader");
     }
 
     void run() throws Exception {
-        directory = workspace.onDisk("snapshots");
-        write(0, values);
-        compareTimes();
-        compareHeaps();
-        compareAfterBreak();
-        compareSecondInstallation();
-        Workspace.delete(directory);
+        generate(quick ? 200 : 1_000);
+        Runs<Both<Double>> times = compare(quick ? 1 : 3, this::seconds);
+        add("install", "s", "", times, Double::doubleValue);
+        report.addMeasured("install_vs_ratis", "ratio", "<= 0.7", times, both -> both.plugin() / both.ratis());
+
+        Runs<Both<Unbroken>> unbroken = compare(1, this::unbroken);
+        add("leader_heap", "MB", "<= 64", unbroken, run -> run.heapBytes() / 1e6);
+
+        Both<Unbroken> whole = unbroken.values().get(0);
+        Runs<Both<Broken>> broken =
+                compare(1, ships -> broken(ships, (ships ? whole.plugin() : whole.ratis()).sentBytes()));
+        add("sent_again_after_break", "MB", "<= 1 MiB for each of 4 files", broken, run -> run.sentAgain() / 1e6);
+        add("stored_again_after_break", "MB", "", broken, run -> run.storedAgain() / 1e6);
+
+        long before = snapshotBytes();
+        write(values / 20);
+        String goal = String.format(Locale.ROOT, "the new %.1f MB", (snapshotBytes() - before) / 1e6);
+        add("second_install", "MB", goal, compare(1, this::sentForSecond), sent -> sent / 1e6);
     }
 
-    /** A snapshot of 10 GB, between servers with a heap of 256 MB. Only tells if it is installed at all. */
+    /** A snapshot of 10 GB, between servers with a heap of 256 MB. The time is -1 if a server runs out of memory. */
     void runLarge() throws Exception {
-        directory = workspace.onDisk("snapshots");
-        write(0, 10 * values);
+        generate(quick ? 1_000 : 10_000);
         heap = "-Xmx256m";
-        Runs<Both> runs = Runs.of(1, 1, () -> new Both(secondsWithSmallHeap(false), secondsWithSmallHeap(true)));
-        report.addMeasured("install_10g_with_256m_heap_ratis_s", "s", "", runs, Both::ratis);
-        report.addMeasured("install_10g_with_256m_heap_s", "s", "works", runs, Both::plugin);
-        Workspace.delete(directory);
+        Runs<Both<Double>> times = compare(1, ships -> {
+            try {
+                return seconds(ships);
+            } catch (NoMemory e) {
+                System.err.println(e.getMessage());
+                return -1.0;
+            }
+        });
+        add("install_10g_with_256m_heap", "s", "works", times, Double::doubleValue);
     }
 
-    /** Returns -1 if the snapshot was not installed in time. */
-    private double secondsWithSmallHeap(boolean ships) throws Exception {
-        try (Sources sources = new Sources(ships);
-                Member empty = emptyMember(ships)) {
-            return empty.secondsUntil(snapshot);
-        } catch (Member.TooLate e) {
-            return -1;
+    private void generate(int count) throws Exception {
+        StoreMain.generate(leaderHome, count);
+        values = count;
+        snapshot = count;
+    }
+
+    private void write(int count) throws Exception {
+        try (Server leader = leader(false)) {
+            leader.ask("write " + values + " " + count);
+            values += count;
+            snapshot = Long.parseLong(leader.ask("snapshot"));
+            // Ratis deletes log files in the background.
+            await(
+                    "the purge",
+                    () -> bytes(StoreMain.raftDirectory(leaderHome).resolve("current")) < ((long) count << 20));
         }
     }
 
-    /** One number for Ratis and one for the plugin, from runs one after the other. */
-    private record Both(double ratis, double plugin) {}
+    /** One result for Ratis and one for the plugin, from runs one after the other. */
+    private record Both<T>(T ratis, T plugin) {}
 
     @FunctionalInterface
-    private interface Measured {
-        double measure(boolean ships) throws Exception;
+    private interface Measured<T> {
+        T measure(boolean ships) throws Exception;
     }
 
-    private Runs<Both> runs(int wanted, Measured measured) throws Exception {
-        return Runs.of(
-                quick ? 1 : wanted,
-                quick ? 1 : 2 * wanted,
-                () -> new Both(measured.measure(false), measured.measure(true)));
+    /** Repeats no run on a busy machine, because each one takes long. */
+    private static <T> Runs<Both<T>> compare(int count, Measured<T> measured) throws Exception {
+        return Runs.of(count, count, () -> new Both<>(measured.measure(false), measured.measure(true)));
     }
 
-    private void compareTimes() throws Exception {
-        Runs<Both> runs = runs(3, ships -> {
-            try (Sources sources = new Sources(ships);
-                    Member empty = emptyMember(ships)) {
-                return empty.secondsUntil(snapshot);
+    private <T> void add(String name, String unit, String goal, Runs<Both<T>> runs, ToDoubleFunction<T> figure) {
+        String suffix = "_" + unit.toLowerCase(Locale.ROOT);
+        report.addMeasured(name + "_ratis" + suffix, unit, "", runs, both -> figure.applyAsDouble(both.ratis()));
+        report.addMeasured(name + suffix, unit, goal, runs, both -> figure.applyAsDouble(both.plugin()));
+    }
+
+    private double seconds(boolean ships) throws Exception {
+        Workspace.delete(memberHome(ships));
+        try (Server leader = leader(ships)) {
+            return install(leader, ships);
+        }
+    }
+
+    private record Unbroken(long heapBytes, long sentBytes) {}
+
+    private Unbroken unbroken(boolean ships) throws Exception {
+        Workspace.delete(memberHome(ships));
+        try (Server leader = leader(ships)) {
+            leader.ask("measure");
+            long sent = sentToInstall(leader, ships);
+            return new Unbroken(Long.parseLong(leader.ask("heap")), sent);
+        }
+    }
+
+    /** Bytes that were sent twice, and the part of them that was on the member's disk. The others were in network buffers at the break. */
+    private record Broken(double sentAgain, double storedAgain) {}
+
+    /** Kills the new member when it has half of the bytes, and starts it again. {@code whole}: the bytes sent without a break. */
+    private Broken broken(boolean ships, long whole) throws Exception {
+        Path home = memberHome(ships);
+        Workspace.delete(home);
+        long size = snapshotBytes();
+        try (Server leader = leader(ships)) {
+            long before = loopbackBytes();
+            try (Server killed = new Server(home, memberPeer, ships)) {
+                await("half of the snapshot", () -> bytes(home) >= size / 2);
             }
-        });
-        report.addMeasured("install_ratis_s", "s", "", runs, Both::ratis);
-        report.addMeasured("install_s", "s", "", runs, Both::plugin);
-        report.addMeasured("install_vs_ratis", "ratio", "<= 0.7", runs, both -> both.plugin() / both.ratis());
+            double missing = 1 - (double) bytes(home) / size;
+            long rest = sentToInstall(leader, ships);
+            return new Broken((double) (loopbackBytes() - before - whole), rest - missing * whole);
+        }
     }
 
-    /** Memory in use, without garbage. */
-    private void compareHeaps() throws Exception {
-        Runs<Both> runs = runs(1, ships -> {
-            try (Sources sources = new Sources(ships)) {
-                sources.leader.ask("measure");
-                try (Member empty = emptyMember(ships)) {
-                    empty.secondsUntil(snapshot);
-                    return Long.parseLong(sources.leader.ask("heap")) / 1e6;
+    /** The member still has the snapshot of the run before. */
+    private long sentForSecond(boolean ships) throws Exception {
+        try (Server leader = leader(ships)) {
+            return sentToInstall(leader, ships);
+        }
+    }
+
+    private long sentToInstall(Server leader, boolean ships) throws Exception {
+        long before = loopbackBytes();
+        install(leader, ships);
+        return loopbackBytes() - before;
+    }
+
+    /** Runs the member until it has the snapshot. Returns the seconds from the start of its server. */
+    private double install(Server leader, boolean ships) throws Exception {
+        try (Server member = new Server(memberHome(ships), memberPeer, ships)) {
+            await("the installation", () -> {
+                leader.requireMemory();
+                member.requireMemory();
+                return Long.parseLong(member.ask("applied")) >= snapshot;
+            });
+            double seconds = Long.parseLong(member.ask("nanos")) / 1e9;
+            if (!Boolean.parseBoolean(member.ask("has " + (values - 1)))) {
+                throw new IOException("The member does not have the last value");
+            }
+            return seconds;
+        }
+    }
+
+    /** Starts the leader. With the plugin, waits until it has hashed its snapshot, as it does long before a member asks. */
+    private Server leader(boolean ships) throws Exception {
+        Server leader = new Server(leaderHome, leaderPeer, ships);
+        await("a leader", () -> Boolean.parseBoolean(leader.ask("leader")));
+        if (ships) {
+            await("the offer of the snapshot", () -> {
+                try (Stream<Path> lists =
+                        Files.list(StoreMain.raftDirectory(leaderHome).resolve(".filereplication/lists"))) {
+                    return lists.anyMatch(list -> list.toString().contains("_" + snapshot + "-"));
                 }
-            }
-        });
-        report.addMeasured("leader_heap_ratis_mb", "MB", "", runs, Both::ratis);
-        report.addMeasured("leader_heap_mb", "MB", "<= 64", runs, Both::plugin);
-    }
-
-    /** Kills the new member when it has half of the files, and starts it again. */
-    private void compareAfterBreak() throws Exception {
-        long whole = bytes(storeOf(0));
-        Runs<Both> runs = runs(1, ships -> {
-            try (Sources sources = new Sources(ships)) {
-                long before = Loopback.bytes();
-                try (Member killed = emptyMember(ships)) {
-                    long until = System.nanoTime() + PATIENCE_NANOS;
-                    while (bytes(home(2)) < whole / 2 && System.nanoTime() < until) {
-                        TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
-                    }
-                }
-                try (Member again = new Member(2, ships)) {
-                    again.secondsUntil(snapshot);
-                }
-                return (Loopback.bytes() - before - whole) / 1e6;
-            }
-        });
-        report.addMeasured("sent_again_after_break_ratis_mb", "MB", "", runs, Both::ratis);
-        report.addMeasured("sent_again_after_break_mb", "MB", "<= 1 per file in transfer", runs, Both::plugin);
-    }
-
-    /** The new member has the last snapshot. Since then, 5 % was written. */
-    private void compareSecondInstallation() throws Exception {
-        long[] first = {snapshot};
-        List<Path> installed = new ArrayList<>();
-        for (boolean ships : new boolean[] {false, true}) {
-            try (Sources sources = new Sources(ships);
-                    Member empty = emptyMember(ships)) {
-                empty.secondsUntil(first[0]);
-            }
-            installed.add(Files.move(home(2), directory.resolve("installed-" + ships)));
+            });
         }
-        write(values, values / 20);
-        Runs<Both> runs = Runs.of(1, 1, () -> new Both(second(false, installed), second(true, installed)));
-        report.addMeasured("second_install_ratis_mb", "MB", "", runs, Both::ratis);
-        report.addMeasured("second_install_mb", "MB", "the changed 5 %", runs, Both::plugin);
+        return leader;
     }
 
-    private double second(boolean ships, List<Path> installed) throws Exception {
-        Workspace.delete(home(2));
-        Files.move(installed.get(ships ? 1 : 0), home(2));
-        try (Sources sources = new Sources(ships)) {
-            long before = Loopback.bytes();
-            try (Member behind = new Member(2, ships)) {
-                behind.secondsUntil(snapshot);
+    static void await(String what, Callable<Boolean> condition) throws Exception {
+        long begun = System.nanoTime();
+        while (!condition.call()) {
+            if (System.nanoTime() - begun > PATIENCE_NANOS) {
+                throw new IOException("Waited too long for " + what);
             }
-            return (Loopback.bytes() - before) / 1e6;
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
     }
 
-    /** Writes values, and takes a snapshot on both members that have the store. */
-    private void write(int first, int count) throws Exception {
-        try (Sources sources = new Sources(false)) {
-            sources.leader.ask("write " + first + " " + count);
-            for (Member member : sources.members) {
-                snapshot = Long.parseLong(member.ask("snapshot"));
-            }
-        }
+    private Path memberHome(boolean ships) {
+        return directory.resolve(ships ? "member-plugin" : "member-ratis");
     }
 
-    private Path home(int number) {
-        return directory.resolve("n" + (number + 1));
-    }
-
-    private Path storeOf(int number) throws IOException {
-        try (Stream<Path> groups = Files.list(home(number).resolve("raft"))) {
-            return groups.filter(Files::isDirectory).findFirst().orElseThrow().resolve("sm");
-        }
+    private long snapshotBytes() throws IOException {
+        return bytes(StoreMain.raftDirectory(leaderHome).resolve("sm"));
     }
 
     private static long bytes(Path below) throws IOException {
         try (Stream<Path> files = Files.walk(below)) {
-            return files.mapToLong(
-                            file -> file.toFile().isFile() ? file.toFile().length() : 0)
+            return files.filter(Files::isRegularFile)
+                    .mapToLong(file -> file.toFile().length())
                     .sum();
-        } catch (java.io.UncheckedIOException e) {
+        } catch (UncheckedIOException e) {
             return 0; // A file has just got another name.
         }
     }
 
-    private Member emptyMember(boolean ships) throws IOException {
-        Workspace.delete(home(2));
-        return new Member(2, ships);
+    /** All bytes that went through the loopback interface, also those of other processes in this network namespace. */
+    private static long loopbackBytes() throws IOException {
+        for (String line : Files.readAllLines(Path.of("/proc/net/dev"))) {
+            if (line.strip().startsWith("lo:")) {
+                return Long.parseLong(line.strip().substring(3).strip().split(" +", 2)[0]);
+            }
+        }
+        throw new IOException("/proc/net/dev has no interface lo");
+    }
+
+    private static final class NoMemory extends IOException {
+        NoMemory(String message) {
+            super(message);
+        }
     }
 
     /** One server in its own process. */
-    private final class Member implements AutoCloseable {
-        static final class TooLate extends IOException {
-            private TooLate(String message) {
-                super(message);
-            }
-        }
-
+    private final class Server implements AutoCloseable {
         private final ChildProcess process;
+        private final Path log;
+        private long logBytes;
 
-        Member(int number, boolean ships) throws IOException {
-            Path home = Files.createDirectories(home(number));
-            List<String> arguments =
-                    new ArrayList<>(List.of(home.toString(), Boolean.toString(ships), peers.get(number)));
-            arguments.addAll(peers);
+        Server(Path home, String peer, boolean ships) throws IOException {
+            log = Path.of(Files.createDirectories(home) + ".log");
+            // RocksDB's library is written to the temporary directory, and stays when the process is killed.
             process = new ChildProcess(
-                    workspace, List.of(heap), StoreMain.class, arguments, directory.resolve("log-n" + number));
+                    workspace,
+                    List.of(heap, "-Djava.io.tmpdir=" + directory),
+                    StoreMain.class,
+                    List.of(home.toString(), Boolean.toString(ships), peer, leaderPeer, memberPeer),
+                    log);
         }
 
         String ask(String question) throws IOException {
             return process.ask(question);
         }
 
-        /** Time from the start of the server until it has applied a log entry. */
-        double secondsUntil(long index) throws IOException {
-            long nanos = Long.parseLong(ask("applied " + index + " " + PATIENCE_NANOS));
-            if (nanos < 0) {
-                throw new TooLate("The server did not apply log entry " + index + " within 5 minutes");
+        void requireMemory() throws IOException {
+            long before = logBytes;
+            logBytes = Files.size(log);
+            for (String line : logBytes == before ? List.<String>of() : Files.readAllLines(log)) {
+                if (line.contains("MemoryError")) {
+                    throw new NoMemory(log.getFileName() + ": " + line);
+                }
             }
-            return nanos / 1e9;
         }
 
         /** Kills the process, because a server of Ratis can take long to close. */
         @Override
         public void close() throws InterruptedException {
             process.kill();
-        }
-    }
-
-    /** The two members that have the store. */
-    private final class Sources implements AutoCloseable {
-        final List<Member> members = new ArrayList<>();
-        final Member leader;
-
-        Sources(boolean ships) throws IOException, InterruptedException {
-            members.add(new Member(0, ships));
-            members.add(new Member(1, ships));
-            leader = awaitLeader();
-        }
-
-        private Member awaitLeader() throws IOException, InterruptedException {
-            long until = System.nanoTime() + PATIENCE_NANOS;
-            while (System.nanoTime() < until) {
-                for (Member member : members) {
-                    if (Boolean.parseBoolean(member.ask("leader"))) {
-                        return member;
-                    }
-                }
-                TimeUnit.MILLISECONDS.sleep(50);
-            }
-            throw new IOException("The store has no leader");
-        }
-
-        @Override
-        public void close() throws InterruptedException {
-            for (Member member : members) {
-                member.close();
-            }
-        }
-    }
-
-    /** All bytes that went through the loopback interface, also those of other processes. */
-    private static final class Loopback {
-        static long bytes() throws IOException {
-            for (String line : Files.readAllLines(Path.of("/proc/net/dev"))) {
-                if (line.strip().startsWith("lo:")) {
-                    return Long.parseLong(line.strip().substring(3).strip().split(" +", 2)[0]);
-                }
-            }
-            throw new IOException("/proc/net/dev has no interface lo");
         }
     }
 }

@@ -5,10 +5,13 @@ import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.SplittableRandom;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.RaftConfigKeys;
@@ -18,6 +21,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
@@ -28,24 +32,38 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.util.SizeInBytes;
+import org.rocksdb.Checkpoint;
+import org.rocksdb.CompressionType;
+import org.rocksdb.EnvOptions;
+import org.rocksdb.IngestExternalFileOptions;
+import org.rocksdb.Options;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksDBException;
+import org.rocksdb.SstFileWriter;
 
 /**
- * A server with the example's store on RocksDB: {@code StoreMain DIRECTORY SHIPS SELF PEER...}. A peer is {@code id,raft-port,stream-port}. If
+ * A server with the example's store on RocksDB: {@code StoreMain DIRECTORY SHIPS SELF VOTER LISTENER}. A peer is {@code id,raft-port,stream-port}. If
  * {@code SHIPS} is true, the plugin sends the snapshots, otherwise Ratis does.
  *
  * <ul>
  *   <li>{@code leader}: true if this server leads
  *   <li>{@code write FIRST COUNT}: writes values of 1 MiB
  *   <li>{@code snapshot}: takes a snapshot, and returns its index
- *   <li>{@code applied INDEX NANOS}: waits until the store has this log entry. Returns the nanoseconds since the server was started, or -1 if the
- *       given time was not enough
+ *   <li>{@code applied}: the index of the last applied log entry
+ *   <li>{@code nanos}: the time since the server was started
+ *   <li>{@code has NUMBER}: true if the store has the right value with this number
  *   <li>{@code measure}, {@code heap}: see {@link LiveHeap}
  * </ul>
  */
 final class StoreMain {
+    private static final int VALUE_BYTES = 1 << 20;
+
+    /** As in the files that RocksDB writes by default. */
+    private static final int VALUES_PER_FILE = 64;
+
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(9, 9));
     private static final long SNAPSHOT_MILLIS = TimeUnit.MINUTES.toMillis(5);
-    private static final int POLL_MILLIS = 5;
 
     private StoreMain() {}
 
@@ -54,10 +72,11 @@ final class StoreMain {
         System.setOut(System.err);
         Path directory = Path.of(args[0]);
         boolean ships = Boolean.parseBoolean(args[1]);
-        List<RaftPeer> peers = new ArrayList<>();
-        for (String peer : List.of(args).subList(3, args.length)) {
-            peers.add(NodeMain.peer(peer));
-        }
+        List<RaftPeer> peers = List.of(
+                NodeMain.peer(args[3]),
+                RaftPeer.newBuilder(NodeMain.peer(args[4]))
+                        .setStartupRole(RaftPeerRole.LISTENER)
+                        .build());
         RaftPeer self = NodeMain.peer(args[2]);
         RaftGroup group = RaftGroup.valueOf(GROUP, peers);
         RaftProperties properties = properties(directory, args[2]);
@@ -90,7 +109,7 @@ final class StoreMain {
         }
         try (LiveHeap heap = new LiveHeap();
                 RaftClient client = RaftClient.newBuilder()
-                        .setRaftGroup(group)
+                        .setRaftGroup(RaftGroup.valueOf(GROUP, self))
                         .setProperties(properties)
                         .build()) {
             ChildProcess.serve(answers, words -> switch (words.get(0)) {
@@ -99,16 +118,15 @@ final class StoreMain {
                 case "write" -> write(client, Integer.parseInt(words.get(1)), Integer.parseInt(words.get(2)));
                 case "snapshot" -> {
                     done(client.getSnapshotManagementApi(self.getId()).create(true, SNAPSHOT_MILLIS));
-                    yield Long.toString(store.getLastAppliedTermIndex().getIndex());
+                    yield Long.toString(
+                            Objects.requireNonNull(store.getLatestSnapshot()).getIndex());
                 }
-                case "applied" -> {
-                    long index = Long.parseLong(words.get(1));
-                    long until = System.nanoTime() + Long.parseLong(words.get(2));
-                    while (store.getLastAppliedTermIndex().getIndex() < index && System.nanoTime() < until) {
-                        TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
-                    }
-                    boolean isHere = store.getLastAppliedTermIndex().getIndex() >= index;
-                    yield Long.toString(isHere ? System.nanoTime() - begun : -1);
+                case "applied" -> Long.toString(store.getLastAppliedTermIndex().getIndex());
+                case "nanos" -> Long.toString(System.nanoTime() - begun);
+                case "has" -> {
+                    int number = Integer.parseInt(words.get(1));
+                    Message found = store.query(Message.valueOf(key(number))).join();
+                    yield Boolean.toString(found.getContent().equals(ByteString.copyFrom(value(number))));
                 }
                 case "measure" -> heap.measure();
                 case "heap" -> Long.toString(heap.grown());
@@ -132,17 +150,64 @@ final class StoreMain {
         RaftServerConfigKeys.Snapshot.setTriggerWhenStopEnabled(properties, false);
         RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(properties, true);
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
+        RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("4MB"));
         return properties;
     }
 
-    /** Writes random values under increasing keys, so that RocksDB does not write older files again. */
+    /** The group's Raft directory. */
+    static Path raftDirectory(Path directory) {
+        return directory.resolve("raft").resolve(GROUP.getUuid().toString());
+    }
+
+    /** Creates the Raft directory of a group in term 1, because Ratis would empty one that is not formatted. Returns the directory for snapshots. */
+static Path format(Path group) throws IOException {
+Files.writeString(Files.createDirectories(group.resolve("current")).resolve("raft-meta"), "term=1\nvotedFor=\n");
+return Files.createDirectories(group.resolve("sm"));
+}
+
+/** Creates the snapshot at log index {@code count} with as many values, for a server that has never run. Much faster than writes through Raft. */
+    static void generate(Path directory, int count) throws IOException, RocksDBException {
+        Path snapshots = format(raftDirectory(directory));
+        Path generated = directory.resolve("generated");
+        try (Options options =
+                        new Options().setCreateIfMissing(true).setCompressionType(CompressionType.NO_COMPRESSION);
+                EnvOptions environment = new EnvOptions();
+                IngestExternalFileOptions move = new IngestExternalFileOptions().setMoveFiles(true);
+                RocksDB database = RocksDB.open(options, generated.toString());
+                Checkpoint checkpoint = Checkpoint.create(database)) {
+            for (int first = 0; first < count; first += VALUES_PER_FILE) {
+                String file = directory.resolve(first + ".sst").toString();
+                try (SstFileWriter writer = new SstFileWriter(environment, options)) {
+                    writer.open(file);
+                    for (int i = first; i < Math.min(count, first + VALUES_PER_FILE); i++) {
+                        writer.put(key(i).getBytes(StandardCharsets.UTF_8), value(i));
+                    }
+                    writer.finish();
+                }
+                database.ingestExternalFile(List.of(file), move);
+            }
+            checkpoint.createCheckpoint(
+                    snapshots.resolve("checkpoint-1-" + count).toString());
+        }
+        Workspace.delete(generated);
+    }
+
+    /** Keys increase, so that RocksDB does not write older files again. */
+    private static String key(int number) {
+        return String.format(Locale.ROOT, "%09d", number);
+    }
+
+    private static byte[] value(int number) {
+        byte[] value = new byte[VALUE_BYTES];
+        new SplittableRandom(number).nextBytes(value);
+        return value;
+    }
+
     private static String write(RaftClient client, int first, int count) throws IOException {
-        Random random = new Random(first);
-        byte[] value = new byte[SnapshotsBenchmark.VALUE_BYTES];
         for (int i = first; i < first + count; i++) {
-            random.nextBytes(value);
-            ByteString key = ByteString.copyFromUtf8(String.format("%09d=", i));
-            done(client.io().send(Message.valueOf(key.concat(ByteString.copyFrom(value)))));
+            done(client.io()
+                    .send(Message.valueOf(
+                            ByteString.copyFromUtf8(key(i) + "=").concat(ByteString.copyFrom(value(i))))));
         }
         return "ok";
     }
