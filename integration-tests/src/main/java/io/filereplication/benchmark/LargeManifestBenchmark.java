@@ -74,7 +74,7 @@ final class LargeManifestBenchmark {
     }
 
     private void save(Manifest manifest, String name) throws IOException {
-        Path snapshots = StoreMain.format(directory.resolve(name + "/raft/" + NodeMain.GROUP.getUuid() ));
+        Path snapshots = StoreMain.format(directory.resolve(name + "/raft/" + NodeMain.GROUP.getUuid()));
         try (OutputStream out = Files.newOutputStream(snapshots.resolve("snapshot.1_" + manifest.appliedIndex()))) {
             manifest.writeSnapshot(out);
         }

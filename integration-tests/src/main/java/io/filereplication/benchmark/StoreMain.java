@@ -160,12 +160,13 @@ final class StoreMain {
     }
 
     /** Creates the Raft directory of a group in term 1, because Ratis would empty one that is not formatted. Returns the directory for snapshots. */
-static Path format(Path group) throws IOException {
-Files.writeString(Files.createDirectories(group.resolve("current")).resolve("raft-meta"), "term=1\nvotedFor=\n");
-return Files.createDirectories(group.resolve("sm"));
-}
+    static Path format(Path group) throws IOException {
+        Files.writeString(
+                Files.createDirectories(group.resolve("current")).resolve("raft-meta"), "term=1\nvotedFor=\n");
+        return Files.createDirectories(group.resolve("sm"));
+    }
 
-/** Creates the snapshot at log index {@code count} with as many values, for a server that has never run. Much faster than writes through Raft. */
+    /** Creates the snapshot at log index {@code count} with as many values, for a server that has never run. Much faster than writes through Raft. */
     static void generate(Path directory, int count) throws IOException, RocksDBException {
         Path snapshots = format(raftDirectory(directory));
         Path generated = directory.resolve("generated");

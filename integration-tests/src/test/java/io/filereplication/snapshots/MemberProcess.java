@@ -1,17 +1,16 @@
 package io.filereplication.snapshots;
 
-import org.awaitility.Awaitility;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
-import java.util.Comparator;
-import java.nio.file.Files;
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -29,37 +28,59 @@ public final class MemberProcess {
     static final int CAUGHT_UP = 8;
 
     private static Path loadedClasses;
-private static Path archive;
+    private static Path archive;
 
-private MemberProcess() {}
+    private MemberProcess() {}
 
-/** The command for the next JVM. Loading classes is most of its work, so the first JVM lists them, and later ones get them from an archive. */
-static synchronized List<String> java() throws IOException, InterruptedException {
-// An archive can only have classes of jars, and these must come first.
-List<String> classPath = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator)).sorted(Comparator.comparing(element -> !element.endsWith(".jar"))).toList();
-if (loadedClasses == null) {
-loadedClasses = temporaryFile();
-return java(classPath, "-XX:DumpLoadedClassList=" + loadedClasses);
-}
-if (archive == null) {
-archive = temporaryFile();
-List<String> jars = classPath.stream().filter(element -> element.endsWith(".jar")).toList();
-Process dump = new ProcessBuilder(java(jars, "-Xshare:dump", "-XX:SharedClassListFile=" + loadedClasses, "-XX:SharedArchiveFile=" + archive)).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.DISCARD).start();
-// Without a usable archive, a JVM is only slower.
-dump.waitFor(SnapshotCluster.PATIENCE.toSeconds(), TimeUnit.SECONDS);
-dump.destroyForcibly();
-}
-return java(classPath, "-XX:SharedArchiveFile=" + archive);
-}
+    /** The command for the next JVM. Loading classes is most of its work, so the first JVM lists them, and later ones get them from an archive. */
+    static synchronized List<String> java() throws IOException, InterruptedException {
+        // An archive can only have classes of jars, and these must come first.
+        List<String> classPath = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+                .sorted(Comparator.comparing(element -> !element.endsWith(".jar")))
+                .toList();
+        if (loadedClasses == null) {
+            loadedClasses = temporaryFile();
+            return java(classPath, "-XX:DumpLoadedClassList=" + loadedClasses);
+        }
+        if (archive == null) {
+            archive = temporaryFile();
+            List<String> jars = classPath.stream()
+                    .filter(element -> element.endsWith(".jar"))
+                    .toList();
+            Process dump = new ProcessBuilder(java(
+                            jars,
+                            "-Xshare:dump",
+                            "-XX:SharedClassListFile=" + loadedClasses,
+                            "-XX:SharedArchiveFile=" + archive))
+                    .redirectErrorStream(true)
+                    .redirectOutput(ProcessBuilder.Redirect.DISCARD)
+                    .start();
+            // Without a usable archive, a JVM is only slower.
+            dump.waitFor(SnapshotCluster.PATIENCE.toSeconds(), TimeUnit.SECONDS);
+            dump.destroyForcibly();
+        }
+        return java(classPath, "-XX:SharedArchiveFile=" + archive);
+    }
 
-private static List<String> java(List<String> classPath, String... options) {
-List<String> command = new ArrayList<>(List.of(Path.of(System.getProperty("java.home"), "bin/java").toString(), "-Xmx300m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:+DisplayVMOutputToStderr", "-Xlog:disable", "-cp", String.join(File.pathSeparator, classPath)));
-command.addAll(List.of(options));
-return command;
-}
+    private static List<String> java(List<String> classPath, String... options) {
+        List<String> command = new ArrayList<>(List.of(
+                Path.of(System.getProperty("java.home"), "bin/java").toString(),
+                "-Xmx300m",
+                "-XX:TieredStopAtLevel=1",
+                "-XX:+UseSerialGC",
+                "-XX:+DisplayVMOutputToStderr",
+                "-Xlog:disable",
+                "-cp",
+                String.join(File.pathSeparator, classPath)));
+        command.addAll(List.of(options));
+        return command;
+    }
 
-private static Path temporaryFile() throws IOException { Path file = Files.createTempFile("member-classes", null); file.toFile().deleteOnExit(); return file; }
-
+    private static Path temporaryFile() throws IOException {
+        Path file = Files.createTempFile("member-classes", null);
+        file.toFile().deleteOnExit();
+        return file;
+    }
 
     /** Returns true if the server runs or the process has ended. Earlier writes would only slow down the start of its JVM. */
     static boolean hasStarted(Process process) throws IOException {
@@ -87,8 +108,10 @@ private static Path temporaryFile() throws IOException { Path file = Files.creat
         System.out.println("started");
         if (last.matches("\\d+")) {
             long begun = System.nanoTime();
-while (!member.needsSnapshot(group) && System.nanoTime() - begun < SnapshotCluster.PATIENCE.toNanos()) { Thread.sleep(10); }
-Thread.sleep(Long.parseLong(last));
+            while (!member.needsSnapshot(group) && System.nanoTime() - begun < SnapshotCluster.PATIENCE.toNanos()) {
+                Thread.sleep(10);
+            }
+            Thread.sleep(Long.parseLong(last));
             Runtime.getRuntime().halt(REACHED);
         }
         // Ends with the test, or when the test kills it.

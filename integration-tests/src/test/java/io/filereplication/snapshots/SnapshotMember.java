@@ -10,7 +10,6 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -178,7 +177,8 @@ final class SnapshotMember implements AutoCloseable {
     /** Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it has passed this number. */
     Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException, InterruptedException {
         List<String> command = MemberProcess.java();
-command.addAll(List.of(MemberProcess.class.getName(),
+        command.addAll(List.of(
+                MemberProcess.class.getName(),
                 directory.toString(),
                 lastStep,
                 Long.toString(lastNumber),
@@ -191,9 +191,11 @@ command.addAll(List.of(MemberProcess.class.getName(),
                 .start();
     }
 
-    boolean needsSnapshot(RaftGroupId group) { return plugin.snapshotDownload(group).isPresent(); }
+    boolean needsSnapshot(RaftGroupId group) {
+        return plugin.snapshotDownload(group).isPresent();
+    }
 
-/** Some bytes of a snapshot's file are here, but not all of them. */
+    /** Some bytes of a snapshot's file are here, but not all of them. */
     boolean isDownloading() throws IOException {
         try (Stream<Path> files = Files.walk(directory)) {
             return files.anyMatch(file ->
