@@ -9,6 +9,7 @@ import java.io.PrintStream;
 import java.lang.ref.Reference;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.protocol.RaftGroup;
@@ -39,7 +40,14 @@ final class LargeManifestBenchmark {
     private record Joined(double seconds, long leaderHeap, long memberHeap) {}
 
     void run() throws Exception {
-        generate();
+        // The simplest collector costs the least processor time.
+        workspace.run(
+                Workspace.java(
+                        List.of("-XX:+UseSerialGC", "-Xms3g", "-Xmx3g"),
+                        Generator.class,
+                        List.of(directory.toString(), Integer.toString(files))),
+                null,
+                Duration.ofMinutes(5));
         List<String> peers = new ArrayList<>(List.of(ChildNode.newPeer(0)));
         ChildProcess leader = start("leader", peers.get(0));
         SnapshotsBenchmark.await("a leader", () -> Boolean.parseBoolean(leader.ask("leader")));
@@ -63,18 +71,24 @@ final class LargeManifestBenchmark {
         }
     }
 
-    private void generate() throws IOException {
-        Manifest manifest = new Manifest(ManifestEntries.GROUP);
-        ManifestEntries entries = new ManifestEntries(manifest);
-        int older = files - files / 20;
-        entries.fill(0, older);
-        save(manifest, "older");
-        entries.fill(older, files);
-        save(manifest, "leader");
+    /** Writes both snapshots: {@code DIRECTORY FILES}. */
+    static final class Generator {
+        private Generator() {}
+
+        public static void main(String[] args) throws IOException {
+            int files = Integer.parseInt(args[1]);
+            Manifest manifest = new Manifest(ManifestEntries.GROUP);
+            ManifestEntries entries = new ManifestEntries(manifest);
+            int older = files - files / 20;
+            entries.fill(0, older);
+            save(manifest, Path.of(args[0], "older"));
+            entries.fill(older, files);
+            save(manifest, Path.of(args[0], "leader"));
+        }
     }
 
-    private void save(Manifest manifest, String name) throws IOException {
-        Path snapshots = StoreMain.format(directory.resolve(name + "/raft/" + NodeMain.GROUP.getUuid()));
+    private static void save(Manifest manifest, Path home) throws IOException {
+        Path snapshots = StoreMain.format(home.resolve("raft/" + NodeMain.GROUP.getUuid()));
         try (OutputStream out = Files.newOutputStream(snapshots.resolve("snapshot.1_" + manifest.appliedIndex()))) {
             manifest.writeSnapshot(out);
         }

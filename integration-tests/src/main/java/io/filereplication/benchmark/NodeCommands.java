@@ -18,6 +18,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.util.TimeDuration;
@@ -180,9 +182,11 @@ final class NodeCommands {
 
     private String members(List<String> peers) throws IOException {
         List<RaftPeer> members = peers.stream().map(NodeMain::peer).toList();
+        RaftProperties patient = NodeMain.properties();
+        RaftClientConfigKeys.Rpc.setRequestTimeout(patient, TimeDuration.valueOf(PATIENCE_SECONDS, TimeUnit.SECONDS));
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(node.server().getDivision(NodeMain.GROUP).getGroup())
-                .setProperties(NodeMain.properties())
+                .setProperties(patient)
                 .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         100, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS)))
                 .build()) {

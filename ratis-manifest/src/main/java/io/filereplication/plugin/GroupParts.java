@@ -258,7 +258,11 @@ final class GroupParts implements AutoCloseable {
         if (stateMachine != null) {
             stateMachine.answerMembers(status::answer);
         }
-        status.alsoReport(this::problemsOfMembers);
+        // The download writes its own lines to the log.
+        status.alsoReport(() -> Stream.concat(
+                        shipping.download().map(download -> "This node " + download).stream(),
+                        problemsOfMembers().stream())
+                .toList());
         status.isCurrentSinceStart(() -> writer.opened().isDone());
         statuses = new Members(
                 self, status::node, status::file, histories.transport(members::all), application.continuations());
@@ -319,7 +323,6 @@ final class GroupParts implements AutoCloseable {
     /** Reports members with another history, and listed nodes that the group lacks. Without the latter, files have fewer copies than the list promises. */
     private List<String> problemsOfMembers() {
         List<String> problems = new ArrayList<>(histories.problems());
-        shipping.download().ifPresent(download -> problems.add("This node " + download));
         otherProblems.forEach(problem -> problem.get().ifPresent(problems::add));
         Set<NodeId> absent = members.listedButNeverMembers(
                 id -> manifest.session(id) != null || histories.isOther(id) || manifest.history() == null);
