@@ -192,18 +192,30 @@ final class BrokenFiles {
 
     /** Whatever lies at the path is sent under the digest that was asked for. */
     static Variant servesWhatItHas() {
-        return files((files, node) -> new ForwardingFiles(files) {
+        return new Variant() {
             @Override
-            public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
-                Opening opening = super.open(path, sha256, sizeBytes);
-                byte[] there = node.disk().bytes(path.value());
-                boolean small = sizeBytes <= PrefixDigests.CHUNK_BYTES;
-                boolean stale = there != null && there.length > 0 && small && opening instanceof Opening.NotHere;
-                return stale
-                        ? new Opening.Opened(new StaleFile(path, claimed(sha256, sizeBytes), ByteBuffer.wrap(there)))
-                        : opening;
+            public boolean allows(FaultKind kind) {
+                return !kind.name().startsWith("MESSAGE");
             }
-        });
+
+            @Override
+            public LocalFiles files(LocalFiles files, SimulatedNode node) {
+                return new ForwardingFiles(files) {
+                    @Override
+                    public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+                        Opening opening = super.open(path, sha256, sizeBytes);
+                        byte[] there = node.disk().bytes(path.value());
+                        boolean small = sizeBytes <= PrefixDigests.CHUNK_BYTES;
+                        boolean stale =
+                                there != null && there.length > 0 && small && opening instanceof Opening.NotHere;
+                        return stale
+                                ? new Opening.Opened(
+                                        new StaleFile(path, claimed(sha256, sizeBytes), ByteBuffer.wrap(there)))
+                                : opening;
+                    }
+                };
+            }
+        };
     }
 
     /** A copy that was found to be bad is only busy, whoever asks. */

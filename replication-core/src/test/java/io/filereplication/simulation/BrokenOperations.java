@@ -63,6 +63,11 @@ final class BrokenOperations {
     static Variant ignoresLimits() {
         return new Variant() {
             @Override
+            public int action(int drawn) {
+                return drawn % 16 == 0 ? Disturbance.LIMIT : Disturbance.PUT;
+            }
+
+            @Override
             public void limit(BandwidthLimits<NodeId> incoming, OptionalLong bytesPerSecond) {}
         };
     }

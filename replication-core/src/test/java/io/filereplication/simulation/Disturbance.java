@@ -27,8 +27,12 @@ final class Disturbance {
 
     /** An action: several files change together. */
     static final int CHANGE = 0;
+    /** An action: files are put. */
+    static final int PUT = 10;
     /** An action: a file is deleted. */
     static final int DELETE = 38;
+    /** An action: the bandwidth of a node is limited. */
+    static final int LIMIT = 94;
     /** An action: a node cannot write its Raft log any more. */
     static final int FAIL_LOG = 100;
 

@@ -18,12 +18,13 @@ final class Faults {
     private boolean on = true;
 
     /** Each seed has its own mixture: some kinds often, some never. */
-    Faults(Kernel kernel, long seed) {
+    Faults(Kernel kernel, long seed, Variant variant) {
         this.kernel = kernel;
         this.random = new SplittableRandom(seed);
         for (FaultKind kind : FaultKind.values()) {
             int[] factors = {0, 1, 1, 2, 4};
-            weights.put(kind, kind.permille * factors[random.nextInt(factors.length)]);
+            int weight = kind.permille * factors[random.nextInt(factors.length)];
+            weights.put(kind, variant.allows(kind) ? weight : 0);
         }
     }
 

@@ -34,6 +34,11 @@ interface Variant {
         return drawn;
     }
 
+    /** False if faults of this kind never happen by chance, because they would excuse the bug. */
+    default boolean allows(FaultKind kind) {
+        return true;
+    }
+
     /** Whether an fsync of this name does anything. */
     default boolean syncs(String name) {
         return true;

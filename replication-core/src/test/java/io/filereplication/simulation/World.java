@@ -36,7 +36,7 @@ final class World {
         this.kernel = kernel;
         this.variant = variant;
         this.copies = (seed & 1) == 0 ? 0 : 1;
-        this.faults = new Faults(kernel, seed);
+        this.faults = new Faults(kernel, seed, variant);
         this.network = new Network(kernel, faults);
         this.book = new Book(seed);
         for (int i = 1; i <= nodeCount; i++) {
