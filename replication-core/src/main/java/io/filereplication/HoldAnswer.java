@@ -5,7 +5,7 @@ import java.util.Locale;
 /**
  * The answer of a member that was asked to hold a file. Not for programs.
  *
- * @param round the manifest round in which the member promised to keep the bytes; 0 without a promise
+ * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise
  * @param receivedBytes number of bytes that the member has; the file's size if it holds the file
  */
 public record HoldAnswer(State state, long round, long receivedBytes) {

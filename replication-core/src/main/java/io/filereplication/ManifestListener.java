@@ -5,7 +5,7 @@ import java.util.List;
 /**
  * Receives the changes of the manifest in log order.
  *
- * <p>The thread that applies the log calls these methods, outside the lock of apply. An implementation must return at once, do
+ * <p>The thread that applies the log calls these methods. An implementation must return at once, do
  * no I/O and take no lock that is held across I/O. The caller logs and counts exceptions and then continues.
  */
 public interface ManifestListener {

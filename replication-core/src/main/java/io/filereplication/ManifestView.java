@@ -18,7 +18,7 @@ public interface ManifestView {
     @Nullable
     UUID history();
 
-    /** The present round. Bytes that a member promised to keep in a round are kept until the round is over. */
+    /** The present round. Bytes that a member promised in a round are held until the round is over. */
     long round();
 
     /** Returns the entry at {@code path}, or null. The result is at least as new as {@link #appliedIndex()} was before this call. */

@@ -136,7 +136,7 @@ final class TreeRegistration {
     /**
      * Counts the results of a batch. If this node allows no more puts at the moment, the other files wait for the next batch.
      *
-     * @return false if other batches in progress need all places
+     * @return false if no file could begin, because other batches have used up the limit of puts
      */
     private synchronized boolean conclude(List<FilePath> batch, List<CompletableFuture<FileEntry>> files) {
         Map<FilePath, Throwable> refused = new LinkedHashMap<>();

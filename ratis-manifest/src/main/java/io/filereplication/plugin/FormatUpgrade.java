@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * <p>The day begins again when a member returns to an older build. A lost file also begins the day again, on this node only. A
  * clock that jumps can make the day longer or shorter, but the log does not depend on the clock.
  *
- * <p>Only {@link #look} may be called by one thread at a time. {@link #enableNow} is thread-safe.
+ * <p>Only one thread at a time may call {@link #look}. {@link #enableNow} is thread-safe.
  */
 final class FormatUpgrade {
     /** How long an operator can return to the older build after the last member was upgraded. */

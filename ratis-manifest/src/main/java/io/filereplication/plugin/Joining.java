@@ -35,7 +35,7 @@ final class Joining {
     private volatile Optional<String> problem = Optional.empty();
 
     /**
-     * @param marker the file
+     * @param marker the file that exists while this node waits to be added
      * @param listed the members that the settings list, without this node
      * @param ask sends the request to one of them
      * @param isMember tells if the group has added this node

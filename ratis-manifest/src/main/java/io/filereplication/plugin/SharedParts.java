@@ -69,7 +69,7 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
-    /** Creates one thread for each answer that can be in progress. No answer waits for a thread: one too many is refused. */
+    /** Creates one thread for each answer that can be in progress. No answer waits for a thread: one too many runs on Ratis's thread. */
     private static ThreadPoolExecutor answering(String name, int threads) {
         AtomicInteger created = new AtomicInteger();
         return new ThreadPoolExecutor(0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {

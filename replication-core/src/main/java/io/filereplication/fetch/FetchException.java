@@ -12,7 +12,7 @@ public sealed class FetchException extends Exception permits SilentPeerException
         CHECKSUM_MISMATCH,
         /** The peer does not have the file. */
         FILE_NOT_ON_PEER,
-        /** The transfer cannot continue after the staged bytes. */
+        /** The transfer cannot continue after the bytes of the partial file. */
         BAD_OFFSET,
         /** One side did not prove the secret. */
         AUTHENTICATION,

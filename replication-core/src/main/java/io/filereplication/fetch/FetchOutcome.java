@@ -7,10 +7,10 @@ public sealed interface FetchOutcome {
     /** The number of bytes that this fetch received, verified and appended. */
     long receivedBytes();
 
-    /** The whole file is staged and has the expected digest. */
+    /** The partial file is whole and has the expected digest. */
     record Received(long receivedBytes) implements FetchOutcome {}
 
-    /** The peer or the connection failed. The bytes received before are verified and staged up to a chunk boundary. */
+    /** The peer or the connection failed. The bytes received before are verified and written up to a chunk boundary. */
     record Failed(FetchException reason, long receivedBytes) implements FetchOutcome {}
 
     /** This node's disk failed. */

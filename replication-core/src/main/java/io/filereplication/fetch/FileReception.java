@@ -81,7 +81,7 @@ final class FileReception {
             return;
         }
         if (!item.hasher().digestSoFar().equals(prefix)) {
-            // Before this fetch has received a byte, the staged bytes may be wrong. Later, the peer contradicts itself.
+            // Before this fetch has received a byte, the partial file may be wrong. Later, the peer contradicts itself.
             failed(
                     acknowledged || position() == 0
                             ? new FetchException(

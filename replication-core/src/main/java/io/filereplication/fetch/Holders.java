@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * Has enough voters hold the bytes of files before the files are registered. So a registered file survives the loss of any minority of the
  * disks.
  *
- * <p>A holder promises to keep the bytes until a round of the manifest is over, and the registration takes effect only in that round. Small
+ * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Small
  * files are offered to all members. Larger files are offered to as many voters as are needed, and to another voter if one of them fails.
  *
  * <p>Thread-safe. Each member has its own queue, so a slow or unreachable member delays only itself.

@@ -6,7 +6,7 @@
  *
  * <p><b>Place in the flow:</b> between {@code pull}, which decides what to fetch and when, and the wire.
  *
- * <p><b>Invariant:</b> bytes are appended to a staged file only after their frame was authenticated and their hash matched the digest in
+ * <p><b>Invariant:</b> bytes are appended to a partial file only after their frame was authenticated and their hash matched the digest in
  * that frame.
  */
 @NullMarked

@@ -17,7 +17,7 @@
  * callback of the application.
  *
  * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan finds again all that was dropped from memory. The
- * manifest is checked again before each publication and each removal.
+ * manifest is checked again before a single file is published or removed. For paths that change together, {@code Changes} decides.
  */
 @NullMarked
 package io.filereplication.pull;

@@ -366,7 +366,7 @@ public final class FileServer implements AutoCloseable {
     @FunctionalInterface
     public interface Holder {
         /**
-         * Promises to keep these files. Fetches missing small files from {@code asker} first, and larger ones in the
+         * Promises to hold these files. Fetches missing small files from {@code asker} first, and larger ones in the
          * background. Blocks on the network and the disk.
          *
          * @return an answer for each file, in order

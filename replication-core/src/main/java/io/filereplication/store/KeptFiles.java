@@ -46,7 +46,7 @@ final class KeptFiles {
         private volatile @Nullable FileStamp stamp;
         /** Null if an earlier process left the file and the journal does not know it. */
         private volatile @Nullable FilePath path;
-        /** The last round in which this node promised, or may have promised, to keep the file. */
+        /** The last round in which this node promised, or may have promised, to hold the file. */
         private long round = NEVER;
 
         private int uses;
@@ -335,7 +335,7 @@ final class KeptFiles {
     }
 
     /**
-     * Promises to keep the file until the present round is over. The caller must call {@link #sync} before it tells anybody.
+     * Promises to hold the file until the present round is over. The caller must call {@link #sync} before it tells anybody.
      *
      * @return the round, or {@link #NEVER} if the file is not whole on this node
      */

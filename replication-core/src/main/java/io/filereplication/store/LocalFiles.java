@@ -91,7 +91,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Optional<StorageException>> keep(List<Whole> files);
 
     /**
-     * Promises to keep these contents until the present round of the manifest is over, if they are whole on this node. Durable
+     * Promises to hold these contents until the present round of the manifest is over, if they are whole on this node. Durable
      * on return.
      *
      * @return for each file, in order, the round, or -1 if the file is not whole on this node

@@ -298,7 +298,7 @@ final class Puts {
 
     /** See {@link LocalFiles#keepPlaced(List)}. */
     List<Placed> keepPlaced(List<FilePath> paths) {
-        // Many files leave places for other puts.
+        // A batch may use only half of the limit, so that other puts can still begin.
         int most = paths.size() == 1 ? mostPuts : Math.max(1, mostPuts / 2);
         List<Placing> files = paths.stream().map(Placing::new).toList();
         boolean isDone = false;
@@ -392,6 +392,7 @@ final class Puts {
                 }
                 hashed = hasher.hash(path.value(), in, 0);
             }
+            // If an earlier fsync of the file has failed, only a copy can be trusted.
             isUnwritten = foreign.isUnwritten(path, hashed.stamp());
             if (!isUnwritten) {
                 contents.syncBytes(path, hashed.stamp());
@@ -409,7 +410,7 @@ final class Puts {
                 }
             }
             Sha256 content = hashed.digests().whole();
-            // A new link is compared anyway.
+            // If a link will be made, KeptFiles.link checks that the file is unchanged. Otherwise check here.
             String name = Names.of(path, content);
             boolean isLinked = !isUnwritten && kept.get(name) == null;
             Seen seen = isLinked ? null : disk.look(path.value());

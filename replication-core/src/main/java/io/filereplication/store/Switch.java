@@ -331,7 +331,7 @@ final class Switch {
         return old.values().stream().mapToLong(file -> file.seen.stamp().sizeBytes());
     }
 
-    /** Repeats steps 3 and 4 of the last switch in the journal. */
+    /** Repeats steps 3 and 4 of the switches after the journal's beginning, whose names may not be durable. */
     static void finish(Disk disk, Journal journal, KeptFiles kept, NodeLog log) throws StorageException {
         Map<FilePath, List<PublishedFile>> before = journal.takeFormer();
         Switch last = new Switch(

@@ -25,7 +25,7 @@ final class Writeback {
     private final long syncBytes;
     /** Files whose last fsync may have failed: those of an earlier process, and those that the disk refused to delete. */
     private final Set<String> doubted = ConcurrentHashMap.newKeySet();
-    /** True while any file is synced in the background. Others wait for their turn, so one thread is enough. */
+    /** True while any file is synced in the background. Other files try again at their next write, so one thread is enough. */
     private final AtomicBoolean isBusy = new AtomicBoolean();
 
     Writeback(Disk disk, Scheduler scheduler) throws StorageException {
