@@ -204,6 +204,7 @@
       <properties>
         <benchmark />
         <benchmark.quick>false</benchmark.quick>
+        <benchmark.node.options />
       </properties>
       <build>
         <plugins>
@@ -223,7 +224,7 @@
                     <LC_ALL>C.UTF-8</LC_ALL>
                   </environmentVariables>
                   <inheritIo>true</inheritIo>
-                  <commandlineArgs>-Dbenchmark.quick=${benchmark.quick} -classpath %classpath io.filereplication.benchmark.Benchmarks ${benchmark}</commandlineArgs>
+                  <commandlineArgs>-Dbenchmark.quick=${benchmark.quick} "-Dbenchmark.node.options=${benchmark.node.options}" -classpath %classpath io.filereplication.benchmark.Benchmarks ${benchmark}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

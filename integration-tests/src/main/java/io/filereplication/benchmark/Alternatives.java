@@ -10,18 +10,45 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Other tools to transfer files, for comparison: rsync and nginx, which serve a directory on loopback ports, and {@code cp}. iperf3 shows the
- * maximum speed of the loopback interface. Missing tools are skipped. {@code integration-tests/src/benchmark/setup.sh} installs them.
+ * Other tools to transfer files, for comparison. Their servers listen on loopback ports. Missing tools are skipped.
+ * {@code integration-tests/src/benchmark/setup.sh} installs them.
  */
 final class Alternatives implements AutoCloseable {
     private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final long UP_NANOS = TimeUnit.SECONDS.toNanos(20);
 
+    private static final int RSYNCS_AT_ONCE = 4;
+
+    /** A way to transfer a tree, or a limit that no transfer can pass. */
+    enum Tool {
+        RSYNC,
+        /** Four rsyncs side by side, each with a quarter of the files. */
+        RSYNCS,
+        /** {@code rclone copy --transfers 8} from nginx. */
+        RCLONE,
+        /** Curl fetches a single file from nginx, then openssl hashes it. */
+        CURL_OPENSSL,
+        CP,
+        /** The limit of one loopback connection. */
+        IPERF3,
+        /** The limit of one processor: openssl only hashes a single file. */
+        SHA256
+    }
+
     private final Workspace workspace;
+    private final Path source;
+    private final boolean syncs;
     private final int rsyncPort = FreePorts.next();
     private final int httpPort = FreePorts.next();
     private final int iperfPort = FreePorts.next();
@@ -29,9 +56,12 @@ final class Alternatives implements AutoCloseable {
     private final @Nullable Process nginx;
     private final @Nullable Process iperf;
 
-    /** Serves {@code source}. Writes configuration and logs to {@code directory}. */
-    Alternatives(Workspace workspace, Path directory, Path source) throws IOException, InterruptedException {
+    /** Serves {@code source}. Writes configuration and logs to {@code directory}. If {@code syncs} is true, rsync and rclone end with durable files. */
+    Alternatives(Workspace workspace, Path directory, Path source, boolean syncs)
+            throws IOException, InterruptedException {
         this.workspace = workspace;
+        this.source = source;
+        this.syncs = syncs;
         rsync = isInstalled("rsync") ? startRsync(directory, source) : null;
         nginx = isInstalled("nginx") && isInstalled("curl") && isInstalled("openssl")
                 ? startNginx(directory, source)
@@ -83,7 +113,7 @@ final class Alternatives implements AutoCloseable {
                         "error_log stderr;",
                         "events { worker_connections 64; }",
                         "http {",
-                        "  access_log off; sendfile on; tcp_nopush on;",
+                        "  access_log off; sendfile on; tcp_nopush on; autoindex on;",
                         "  server { listen 127.0.0.1:" + httpPort + "; root " + source + "; }",
                         "}",
                         ""));
@@ -114,52 +144,87 @@ final class Alternatives implements AutoCloseable {
         throw new IOException(builder.command() + " does not listen: " + Files.readString(log));
     }
 
-    /** Seconds that rsync needs to copy {@code what} into {@code target}. NaN without rsync. */
-    double rsyncSeconds(List<String> what, Path target, List<String> options) throws IOException, InterruptedException {
-        if (rsync == null) {
-            return Double.NaN;
-        }
-        List<String> command = new ArrayList<>(List.of("rsync", "-r", "--whole-file", "--inplace"));
-        command.addAll(options);
-        what.forEach(name -> command.add("rsync://127.0.0.1:" + rsyncPort + "/files/" + name));
-        command.add(target + "/");
-        return seconds(command);
+    /** The tool's part in the name of a result. */
+    String nameOf(Tool tool) {
+        boolean hasOption = tool == Tool.RSYNC || tool == Tool.RSYNCS;
+        return tool.name().toLowerCase(Locale.ROOT) + (syncs && hasOption ? "_fsync" : "");
     }
 
-    /** Seconds that curl needs to fetch one file, and openssl to hash it. NaN without these tools. */
-    double curlAndOpensslSeconds(String what, Path target) throws IOException, InterruptedException {
-        if (nginx == null) {
-            return Double.NaN;
-        }
-        Path file = target.resolve("fetched");
-        return seconds(List.of(
-                        "curl",
-                        "--silent",
-                        "--fail",
-                        "--output",
-                        file.toString(),
-                        "http://127.0.0.1:" + httpPort + "/" + what))
-                + seconds(List.of("openssl", "dgst", "-sha256", file.toString()));
+    /** Seconds that a tool needs to copy the served directory {@code name} into {@code target}. NaN if the tool is missing. */
+    double seconds(Tool tool, String name, FileTree tree, Path target) throws IOException, InterruptedException {
+        String first = name + "/" + FileTree.name(0);
+        return switch (tool) {
+            case RSYNC -> rsync == null ? Double.NaN : seconds(rsync("-r", name, target));
+            case RSYNCS -> rsync == null ? Double.NaN : rsyncsSeconds(name, tree, target);
+            case RCLONE -> nginx == null || !isInstalled("rclone") ? Double.NaN : rcloneSeconds(name, target);
+            case CURL_OPENSSL -> nginx == null ? Double.NaN : curlSeconds(first, target.resolve("fetched"));
+            case CP -> seconds(List.of("cp", "-r", source.resolve(name).toString(), target.toString()));
+            case IPERF3 ->
+                iperf == null
+                        ? Double.NaN
+                        : seconds(List.of(
+                                "iperf3", "--client=127.0.0.1", "--port=" + iperfPort, "--bytes=" + tree.bytes()));
+            case SHA256 -> isInstalled("openssl") ? hashSeconds(source.resolve(first)) : Double.NaN;
+        };
     }
 
-    /** Seconds that cp needs to copy {@code source} into the directory {@code target}. */
-    double cpSeconds(Path source, Path target) throws IOException, InterruptedException {
-        return seconds(List.of("cp", "-r", source.toString(), target.toString()));
+    private List<String> rsync(String choice, String name, Path target) {
+        List<String> command = new ArrayList<>(List.of("rsync", choice, "--whole-file", "--inplace"));
+        if (syncs) {
+            command.add("--fsync");
+        }
+        command.addAll(List.of("rsync://127.0.0.1:" + rsyncPort + "/files/" + name + "/", target + "/"));
+        return command;
     }
 
-    /** Seconds that iperf3 needs to send {@code bytes} over one loopback connection, without a disk. NaN without iperf3. */
-    double iperfSeconds(long bytes) throws IOException, InterruptedException {
-        if (iperf == null) {
-            return Double.NaN;
+    private double rsyncsSeconds(String name, FileTree tree, Path target) throws IOException, InterruptedException {
+        List<Callable<Double>> rsyncs = new ArrayList<>();
+        for (int i = 0; i < RSYNCS_AT_ONCE; i++) {
+            IntStream part =
+                    IntStream.range(tree.files() * i / RSYNCS_AT_ONCE, tree.files() * (i + 1) / RSYNCS_AT_ONCE);
+            Path list = Files.write(
+                    target.resolve("list-" + i), part.mapToObj(FileTree::name).toList());
+            List<String> command = rsync("--files-from=" + list, name, target.resolve("part-" + i));
+            rsyncs.add(() -> seconds(command));
         }
-        return seconds(List.of(
-                "iperf3",
-                "--client",
-                "127.0.0.1",
-                "--port",
-                Integer.toString(iperfPort),
-                "--bytes",
-                Long.toString(bytes)));
+        ExecutorService threads = Executors.newFixedThreadPool(RSYNCS_AT_ONCE);
+        try {
+            double longest = 0;
+            for (Future<Double> seconds : threads.invokeAll(rsyncs)) {
+                longest = Math.max(longest, seconds.get());
+            }
+            return longest;
+        } catch (ExecutionException e) {
+            throw new IOException("One of several rsyncs failed", e);
+        } finally {
+            threads.shutdown();
+        }
+    }
+
+    /** Rclone has no option to fsync, so one sync of the file system follows. */
+    private double rcloneSeconds(String name, Path target) throws IOException, InterruptedException {
+        double seconds = seconds(List.of(
+                "rclone",
+                "copy",
+                "--transfers=8",
+                "--config=",
+                "--http-url=" + url(name + "/"),
+                ":http:",
+                target.toString()));
+        return syncs ? seconds + seconds(List.of("sync", "--file-system", target.toString())) : seconds;
+    }
+
+    private double curlSeconds(String name, Path file) throws IOException, InterruptedException {
+        return seconds(List.of("curl", "--silent", "--fail", "--output", file.toString(), url(name)))
+                + hashSeconds(file);
+    }
+
+    private double hashSeconds(Path file) throws IOException, InterruptedException {
+        return seconds(List.of("openssl", "dgst", "-sha256", file.toString()));
+    }
+
+    private String url(String name) {
+        return "http://127.0.0.1:" + httpPort + "/" + name;
     }
 
     private double seconds(List<String> command) throws IOException, InterruptedException {

@@ -97,11 +97,6 @@ final class ChildNode {
         done("register " + prefix);
     }
 
-    /** Registers all files in place below {@code prefix} with one call. */
-    void registerTree(String prefix) throws IOException {
-        done("register-tree " + prefix);
-    }
-
     /** Deletes all registered files below {@code prefix}. */
     void delete(String prefix) throws IOException {
         done("delete " + prefix);

@@ -10,6 +10,7 @@ import java.util.Locale;
 import java.util.SplittableRandom;
 import java.util.function.LongUnaryOperator;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 
 /**
  * Many files in directories of 1,000 files, with new random content at each write.
@@ -54,12 +55,30 @@ record FileTree(int files, LongUnaryOperator size) {
         SplittableRandom random = new SplittableRandom(System.nanoTime());
         byte[] piece = new byte[PIECE_BYTES];
         for (int number = 0; number < files; number++) {
-            Path directory = root.resolve(String.format(Locale.ROOT, "d-%04d", number / FILES_PER_DIRECTORY));
+            Path file = root.resolve(name(number));
             if (number % FILES_PER_DIRECTORY == 0) {
-                Files.createDirectories(directory);
+                Files.createDirectories(file.getParent());
             }
-            Path file = directory.resolve(String.format(Locale.ROOT, "file-%07d.parquet", number));
             write(file, size.applyAsLong(number), random, piece);
+        }
+    }
+
+    /** The path of a file below the root of its tree. */
+    static String name(int number) {
+        return String.format(Locale.ROOT, "d-%04d/file-%07d.parquet", number / FILES_PER_DIRECTORY, number);
+    }
+
+    /** Creates the directory {@code target} with a hard link to each file below {@code source}. */
+    static void link(Path source, Path target) throws IOException {
+        try (Stream<Path> tree = Files.walk(source)) {
+            for (Path each : tree.toList()) {
+                Path link = target.resolve(source.relativize(each));
+                if (Files.isDirectory(each)) {
+                    Files.createDirectories(link);
+                } else {
+                    Files.createLink(link, each);
+                }
+            }
         }
     }
 

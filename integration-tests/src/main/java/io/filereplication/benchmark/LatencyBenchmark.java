@@ -42,14 +42,9 @@ final class LatencyBenchmark {
             Path source = directory.resolve("source");
             FileTree.write(source, FILE_BYTES);
             Latencies unused = sample(nodes, counters, source, quick ? 300 : 1_500);
-            Runs<Latencies> runs =
-                    Runs.of(quick ? 2 : 5, quick ? 2 : 10, () -> sample(nodes, counters, source, quick ? 300 : 1_000));
+            Runs<Latencies> runs = Runs.of(quick ? 2 : 5, quick ? 2 : 10, () -> sample(nodes, counters, source, 300));
             report.addMeasured(
-                    "published_over_commit_p50",
-                    "ratio",
-                    "<= 2.6 (stretch 2.0)",
-                    runs,
-                    l -> l.published50() / l.committed50());
+                    "published_over_commit_p50", "ratio", "<= 2.3", runs, l -> l.published50() / l.committed50());
             report.addMeasured("published_over_commit_p99", "ratio", "", runs, l -> l.published99() / l.committed99());
             report.addMeasured("put_majority_over_one_copy_p50", "ratio", "", runs, l -> l.put50() / l.oneCopy50());
             report.addMeasured("put_ms_p50", "ms", "", runs, Latencies::put50);

@@ -8,15 +8,11 @@ import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.FileVersion;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
-import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
@@ -32,10 +28,8 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
- *   register PREFIX        "ok" after all files in place below PREFIX are registered, each by a call of its own
- *   register-tree PREFIX   "ok" after one call has registered all files in place below PREFIX
+ *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
- *   registered             time of the first registration in this node's manifest since the last question
  *   published COUNT        waits until COUNT files were published on this node since the last question: time of the last one
  *   forget                 resets the count of published files
  *   pause, resume          pauses or resumes pulling: time
@@ -48,20 +42,15 @@ import org.jspecify.annotations.Nullable;
  */
 final class NodeCommands {
     private static final int PATIENCE_SECONDS = 300;
-    /** Concurrent registrations. The node's own limit is higher. */
-    private static final int REGISTRATIONS = 4_096;
-
     private static final int PAGE = 1_000;
 
     private final FileReplicationNode node;
-    private final Path storageRoot;
     private final PublishedFiles published;
     private final MemoryPeaks memory;
     private @Nullable CommitProbe commits;
 
-    NodeCommands(FileReplicationNode node, Path storageRoot, PublishedFiles published, MemoryPeaks memory) {
+    NodeCommands(FileReplicationNode node, PublishedFiles published, MemoryPeaks memory) {
         this.node = node;
-        this.storageRoot = storageRoot;
         this.published = published;
         this.memory = memory;
     }
@@ -73,7 +62,6 @@ final class NodeCommands {
             case "put" -> put(arguments);
             case "submit" -> submit(arguments.get(0), Path.of(arguments.get(1)), Integer.parseInt(arguments.get(2)));
             case "register" -> register(arguments.get(0));
-            case "register-tree" -> registerTree(arguments.get(0));
             case "delete" -> delete(arguments.get(0));
             case "published" -> Long.toString(published.awaitNanos(Integer.parseInt(arguments.get(0))));
             case "forget" -> {
@@ -81,6 +69,7 @@ final class NodeCommands {
                 yield "ok";
             }
             case "pause" -> {
+                var unused = node.files().awaitCurrent().get(PATIENCE_SECONDS, TimeUnit.SECONDS);
                 node.group().pausePulling();
                 yield "ok";
             }
@@ -123,45 +112,9 @@ final class NodeCommands {
     }
 
     private String register(String prefix) throws Exception {
-        List<FilePath> paths = new ArrayList<>();
-        try (Stream<Path> tree = Files.walk(storageRoot.resolve(prefix))) {
-            tree.filter(Files::isRegularFile)
-                    .forEach(file ->
-                            paths.add(FilePath.of(storageRoot.relativize(file).toString())));
-        }
-        Semaphore room = new Semaphore(REGISTRATIONS);
-        List<CompletableFuture<FileEntry>> registrations = new ArrayList<>(paths.size());
-        for (FilePath path : paths) {
-            room.acquire();
-            registrations.add(
-                    node.files().registerAsync(path, Attributes.NONE).whenComplete((entry, failure) -> room.release()));
-        }
-        for (CompletableFuture<FileEntry> registration : registrations) {
-            FileVersion unused =
-                    registration.get(PATIENCE_SECONDS, TimeUnit.SECONDS).version();
-        }
-        return settle();
-    }
-
-    private String registerTree(String prefix) throws Exception {
         TreeResult result =
                 node.files().registerTreeAsync(prefix + "/", Attributes.NONE).get(PATIENCE_SECONDS, TimeUnit.SECONDS);
         return result.failed() == 0 ? "ok" : result.toString();
-    }
-
-    /** Waits until this node has pulled or deleted all files as the manifest says. */
-    private String settle() throws InterruptedException, TimeoutException {
-        // Finds files that did not fit into the queue. Otherwise the next comparison would start up to half a minute
-        // later.
-        node.group().runCatchUp();
-        long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
-        while (node.group().caughtUpIndex() < node.group().manifest().appliedIndex()) {
-            if (System.nanoTime() > until) {
-                throw new TimeoutException("This node is not caught up with its own files");
-            }
-            TimeUnit.MILLISECONDS.sleep(20);
-        }
-        return "ok";
     }
 
     private String delete(String prefix) throws Exception {

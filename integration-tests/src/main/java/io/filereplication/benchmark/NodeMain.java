@@ -44,7 +44,7 @@ final class NodeMain {
                         .setEvents(published)
                         .setCopies(1) // the others then pull the file, and pulling is measured
                         .build()) {
-            NodeCommands commands = new NodeCommands(node, directory.resolve("files"), published, memory);
+            NodeCommands commands = new NodeCommands(node, published, memory);
             node.start();
             ChildProcess.serve(answers, commands::answer);
         }

@@ -60,6 +60,11 @@ final class Report {
         }
     }
 
+    /** Adds a result that has no goal. */
+    <T> void addMeasured(String name, String unit, Runs<T> runs, ToDoubleFunction<T> figure) {
+        addMeasured(name, unit, "", runs, figure);
+    }
+
     /** Records how noisy the machine was during these runs. */
     void note(Runs<?> runs) {
         foreignCpu = Math.max(foreignCpu, runs.foreignCpu());

@@ -5,6 +5,7 @@ import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.concurrent.TimeUnit;
 
 /**
  * The time and processor time of one measurement.
@@ -26,12 +27,24 @@ record Taken(double seconds, double cpuSeconds) {
 
     /** @param bytes the amount of data that the task writes */
     static Taken of(long bytes, Timed timed) throws IOException, InterruptedException {
-        takeMemory(bytes);
         // Earlier writes would otherwise reach the disk during the measured task.
         int unused = new ProcessBuilder("sync").start().waitFor();
+        awaitIdle();
+        takeMemory(bytes);
         CpuUse before = CpuUse.now();
         double seconds = timed.seconds();
         return new Taken(seconds, CpuUse.now().ownSecondsSince(before));
+    }
+
+    /** Waits up to ten seconds until the nodes have finished earlier work, which would slow down whichever tool comes next. */
+    private static void awaitIdle() throws InterruptedException {
+        for (int i = 0; i < 50; i++) {
+            CpuUse before = CpuUse.now();
+            TimeUnit.MILLISECONDS.sleep(200);
+            if (CpuUse.now().ownSecondsSince(before) < 0.1) {
+                return;
+            }
+        }
     }
 
     /**

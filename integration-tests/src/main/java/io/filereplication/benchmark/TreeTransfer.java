@@ -1,104 +1,164 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.benchmark.Alternatives.Tool;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Transfers a tree of files from the leader to another node, and the same tree with rsync and cp. Each run uses new content.
+ * Transfers trees of files from the leader to two other nodes, one after the other, and with other tools. The <i>warm</i> node has received
+ * many files before. The <i>fresh</i> node is a new process in each run.
  *
- * <p>The other node is paused while the tree is registered. The measurement therefore starts with all files known and none transferred, as
- * for the alternatives. It ends when the last file is verified, fsynced and renamed.
+ * <p>Both are paused while a tree is registered. A measurement therefore starts with all files known and none transferred, as for the other
+ * tools. It ends when the last file is verified, fsynced and at its path. Each run has new paths, so no node has a file already.
  */
-final class TreeTransfer {
+final class TreeTransfer implements AutoCloseable {
     private static final long REMOVAL_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(120);
+    /** After so many deletes, ext4 creates files slowly for minutes, because it skips the inodes that were freed recently. */
+    private static final int MANY_FILES = 10_000;
 
+    private static final Map<String, String> GOALS = Map.of(
+            "file_1g_vs_rsync", ">= 0.9",
+            "file_1g_vs_curl_openssl", ">= 1.4",
+            "files_4x1g_vs_rsync", ">= 1.05",
+            "first_gib_after_start_vs_rsync", ">= 0.7",
+            "file_1g_disk_vs_rsync_fsync", ">= 1.4",
+            "files_4x1g_disk_vs_rsync_fsync", ">= 1.4",
+            "mix_disk_vs_rsync_fsync", ">= 1.5",
+            "small_20k_vs_rsync", ">= 1.0",
+            "small_20k_disk_vs_rsync_fsync", ">= 2.0");
+
+    private final boolean isOnDisk;
+    private final Path directory;
     private final NodeGroup nodes;
     private final Alternatives others;
-    private final Path directory;
-    private final FileTree tree;
-    private final List<String> rsyncOptions;
-    private final boolean keepsTrees;
+    private final long idleDirectBytes;
     private int trees;
 
-    /**
-     * Prepares transfers between {@code nodes}.
-     *
-     * @param others alternatives, which serve the leader's files
-     * @param directory target of the alternatives, on the same medium as the nodes' files
-     * @param keepsTrees true if nothing is deleted between two runs
-     */
-    TreeTransfer(
-            NodeGroup nodes,
-            Alternatives others,
-            Path directory,
-            FileTree tree,
-            List<String> rsyncOptions,
-            boolean keepsTrees) {
-        this.nodes = nodes;
-        this.others = others;
-        this.directory = directory;
-        this.tree = tree;
-        this.rsyncOptions = rsyncOptions;
-        this.keepsTrees = keepsTrees;
+    /** Starts the nodes, and the servers of the other tools. */
+    TreeTransfer(Workspace workspace, boolean isOnDisk) throws IOException, InterruptedException {
+        this.isOnDisk = isOnDisk;
+        this.directory = isOnDisk ? workspace.onDisk("transfer") : workspace.inMemory("transfer");
+        this.nodes = NodeGroup.start(workspace, directory, 3);
+        this.others = new Alternatives(workspace, directory, nodes.leader().files(), isOnDisk);
+        this.idleDirectBytes = warm().memoryPeaks().direct();
     }
 
-    /** Durations, with the processor time of sender and receiver together. NaN for tools that are not installed. */
-    record Times(Taken ours, Taken rsync, Taken cp) {}
-
-    /** Transfers a tree without the alternatives, as a warm-up. */
-    Taken pullOnce() throws IOException, InterruptedException {
-        String name = nextTree();
-        Taken ours = pull(name);
-        removeTree(name);
-        return ours;
+    /** One run. The peaks are those during the transfer to the warm node. */
+    record Times(
+            Taken warm, Taken fresh, Map<Tool, Taken> tools, MemoryPeaks.Peaks receiver, MemoryPeaks.Peaks server) {
+        Taken of(Tool tool) {
+            return tools.getOrDefault(tool, Taken.NOTHING);
+        }
     }
 
-    private String nextTree() {
-        return "tree-" + trees++;
+    private ChildNode warm() {
+        return nodes.others().get(0);
     }
 
-    private Taken pull(String name) throws IOException, InterruptedException {
-        nodes.other().pause();
-        nodes.other().forgetPublished();
-        tree.write(nodes.leader().files().resolve(name));
+    private ChildNode fresh() {
+        return nodes.others().get(1);
+    }
+
+    /** The direct memory that a node needs for Raft, without any transfer. */
+    long idleDirectBytes() {
+        return idleDirectBytes;
+    }
+
+    /** Lets the leader and the warm node compile their code. On two processors, the compilers would slow down a measured transfer. */
+    void warmUp(FileTree tree, int times) throws IOException, InterruptedException {
+        Path source = write(tree);
+        for (int i = 0; i < times; i++) {
+            String name = register(source);
+            long unused = warm().resumeNanos();
+            unused = warm().publishedNanos(tree.files());
+            unregister(name);
+        }
+        delete(source, tree);
+    }
+
+    /** Measures {@code runs} times, and reports the ratio to each tool as {@code NAME_vs_TOOL}. */
+    Runs<Times> measure(Report report, String name, FileTree tree, List<Tool> tools, int runs) throws Exception {
+        Path source = write(tree);
+        Runs<Times> times = Runs.of(runs, runs + 1, () -> once(source, tree, tools));
+        delete(source, tree);
+        for (Tool tool : tools) {
+            String row = name + "_vs_" + others.nameOf(tool);
+            report.addMeasured(
+                    row,
+                    "ratio",
+                    GOALS.getOrDefault(row, ""),
+                    times,
+                    t -> t.of(tool).over(t.warm()));
+        }
+        String fresh = name.replace("file_1g", "first_gib") + "_after_start_vs_" + others.nameOf(Tool.RSYNC);
+        report.addMeasured(
+                fresh,
+                "ratio",
+                GOALS.getOrDefault(fresh, ""),
+                times,
+                t -> t.of(Tool.RSYNC).over(t.fresh()));
+        return times;
+    }
+
+    private Times once(Path source, FileTree tree, List<Tool> tools) throws IOException, InterruptedException {
+        nodes.restart(fresh());
+        String name = register(source);
+        Map<Tool, Taken> byTool = new EnumMap<>(Tool.class);
+        for (Tool tool : tools) {
+            Path target = Files.createTempDirectory(directory, "copy");
+            byTool.put(tool, Taken.of(tree.bytes(), () -> others.seconds(tool, name, tree, target)));
+            delete(target, tree);
+        }
+        MemoryPeaks.Peaks unused = warm().memoryPeaks();
+        unused = nodes.leader().memoryPeaks();
+        Taken warm = pull(warm(), tree);
+        MemoryPeaks.Peaks receiver = warm().memoryPeaks();
+        MemoryPeaks.Peaks server = nodes.leader().memoryPeaks();
+        Taken fresh = pull(fresh(), tree);
+        unregister(name);
+        return new Times(warm, fresh, byTool, receiver, server);
+    }
+
+    private Path write(FileTree tree) throws IOException {
+        Path source = Files.createTempDirectory(directory, "source");
+        tree.write(source);
+        return source;
+    }
+
+    private String register(Path source) throws IOException {
+        for (ChildNode node : nodes.others()) {
+            node.pause();
+            node.forgetPublished();
+        }
+        String name = "tree-" + trees++;
+        FileTree.link(source, nodes.leader().files().resolve(name));
         nodes.leader().register(name);
+        return name;
+    }
+
+    private static Taken pull(ChildNode node, FileTree tree) throws IOException, InterruptedException {
         return Taken.of(tree.bytes(), () -> {
-            long begun = nodes.other().resumeNanos();
-            return (nodes.other().publishedNanos(tree.files()) - begun) / 1e9;
+            long begun = node.resumeNanos();
+            return (node.publishedNanos(tree.files()) - begun) / 1e9;
         });
     }
 
-    Times once() throws IOException, InterruptedException {
-        String name = nextTree();
-        Taken ours = pull(name);
-        Path byRsync = Files.createDirectories(directory.resolve("rsync-of-" + name));
-        Taken rsync = Taken.of(tree.bytes(), () -> others.rsyncSeconds(List.of(name + "/"), byRsync, rsyncOptions));
-        removeCopy(byRsync);
-        Path byCp = directory.resolve("cp-of-" + name);
-        Taken cp = Taken.of(
-                tree.bytes(), () -> others.cpSeconds(nodes.leader().files().resolve(name), byCp));
-        removeCopy(byCp);
-        removeTree(name);
-        return new Times(ours, rsync, cp);
-    }
-
-    private void removeCopy(Path copy) throws IOException {
-        if (!keepsTrees) {
+    private void delete(Path copy, FileTree tree) throws IOException {
+        if (!isOnDisk || tree.files() < MANY_FILES) {
             Workspace.delete(copy);
         }
     }
 
-    /** Deletes the tree, and waits until both nodes have deleted their files. */
-    private void removeTree(String name) throws IOException, InterruptedException {
-        if (keepsTrees) {
-            return;
-        }
+    /** Deletes the tree from the manifest, and waits until its paths are gone on all nodes. */
+    private void unregister(String name) throws IOException, InterruptedException {
         nodes.leader().delete(name);
         long until = System.nanoTime() + REMOVAL_PATIENCE_NANOS;
-        for (ChildNode node : List.of(nodes.leader(), nodes.other())) {
+        for (ChildNode node : List.of(nodes.leader(), warm(), fresh())) {
             while (Files.exists(node.files().resolve(name))) {
                 if (System.nanoTime() > until) {
                     throw new IOException("Deleted files are still in " + node.files());
@@ -106,5 +166,12 @@ final class TreeTransfer {
                 TimeUnit.MILLISECONDS.sleep(50);
             }
         }
+    }
+
+    @Override
+    public void close() throws IOException, InterruptedException {
+        others.close();
+        nodes.close();
+        Workspace.delete(directory);
     }
 }
