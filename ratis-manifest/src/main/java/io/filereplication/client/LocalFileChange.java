@@ -58,6 +58,7 @@ final class LocalFileChange implements FileChange {
 
     private ByteString application = ByteString.EMPTY;
     private int copies;
+    private boolean isPartOfTree;
     /** True after a commit or a close. */
     private boolean ended;
 
@@ -146,6 +147,12 @@ final class LocalFileChange implements FileChange {
     /** Adds a file whose bytes this node keeps. Closes it at the end. */
     LocalFileChange add(PendingFile file, Attributes attributes) {
         puts.put(file.path(), new Prepared(file, node.clock().instant(), attributes));
+        return this;
+    }
+
+    /** Lets other changes go ahead of this one at the holders. */
+    LocalFileChange partOfTree() {
+        isPartOfTree = true;
         return this;
     }
 
@@ -272,8 +279,7 @@ final class LocalFileChange implements FileChange {
         }
         // If the path has this content already, no copies are needed. If the manifest has other content by then, the
         // change expires and is proposed again.
-        CompletableFuture<Long> held =
-                isNew ? node.holders().hold(toHold, copies, true) : CompletableFuture.completedFuture(NO_ROUND);
+        CompletableFuture<Long> held = isNew ? hold(toHold) : CompletableFuture.completedFuture(NO_ROUND);
         try {
             syncLast();
         } catch (StorageException e) {
@@ -303,6 +309,12 @@ final class LocalFileChange implements FileChange {
                     }
                 },
                 node.scheduler()::executeSoon);
+    }
+
+    private CompletableFuture<Long> hold(List<FileToHold> toHold) {
+        return isPartOfTree
+                ? node.holders().holdInBulk(toHold, copies)
+                : node.holders().hold(toHold, copies, true);
     }
 
     private void submit(Change change, CompletableFuture<List<FileEntry>> done) {

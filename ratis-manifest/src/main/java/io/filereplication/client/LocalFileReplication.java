@@ -108,7 +108,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         return node.files().keepPlaced(paths).stream()
                 .map(placed -> {
                     try (LocalFileChange change = change()) {
-                        change.add(placed.orThrow(), attributes)
+                        change.partOfTree()
+                                .add(placed.orThrow(), attributes)
                                 .expect(placed.orThrow().path(), null);
                         return change.submit().thenApply(entries -> entries.get(0));
                     } catch (StorageException | RuntimeException e) {

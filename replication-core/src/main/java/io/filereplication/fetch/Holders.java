@@ -31,11 +31,12 @@ import org.slf4j.LoggerFactory;
  * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Small
  * files are offered to all members. Larger files are offered to as many voters as are needed, and to another voter if one of them fails.
  *
- * <p>Thread-safe. Each member has its own queue, so a slow or unreachable member delays only itself.
+ * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for bulk work,
+ * such as a tree, so that a single put does not wait behind thousands of files.
  */
 public final class Holders {
     private static final Logger LOG = LoggerFactory.getLogger(Holders.class);
-    private static final int REQUESTS_PER_MEMBER = 2;
+    private static final int REQUESTS_PER_QUEUE = 2;
     private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
     private static final int MOST_DOUBLINGS = 7;
@@ -65,7 +66,7 @@ public final class Holders {
      * Creates an object that has asked nobody yet.
      *
      * @param self this node, which holds the files that it puts
-     * @param scheduler its workers wait for the members' answers, up to two workers for each member
+     * @param scheduler its workers wait for the members' answers, up to four workers for each member
      * @param patience a member that makes no progress for this long no longer counts as a possible holder
      */
     public Holders(
@@ -92,13 +93,15 @@ public final class Holders {
         final long round;
         final int copies;
         final int needed;
+        final boolean isBulk;
         /** The number of files that still lack holders. */
         int missing;
 
         final Map<NodeId, String> reasons = new TreeMap<>();
         final CompletableFuture<Long> done = new CompletableFuture<>();
 
-        Call(long round, int copies, int needed, int missing) {
+        Call(long round, int copies, int needed, int missing, boolean isBulk) {
+            this.isBulk = isBulk;
             this.round = round;
             this.copies = copies;
             this.needed = needed;
@@ -150,10 +153,16 @@ public final class Holders {
         }
     }
 
-    private static final class Member {
-        final NodeId id;
+    /** Questions that wait for a request, and the number of requests in flight. */
+    private static final class Questions {
         final Deque<Question> waiting = new ArrayDeque<>();
         int requests;
+    }
+
+    private static final class Member {
+        final NodeId id;
+        final Questions single = new Questions();
+        final Questions bulk = new Questions();
         /** The last progress of any file. */
         long progressNanos;
 
@@ -171,6 +180,15 @@ public final class Holders {
      * @param isHere true if this node already holds the files
      */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
+        return hold(files, copies, isHere, files.size() > Protocol.MAX_HELD_FILES);
+    }
+
+    /** Like {@link #hold}, for one of very many calls. This node holds the files already. */
+    public CompletableFuture<Long> holdInBulk(List<FileToHold> files, int copies) {
+        return hold(files, copies, true, true);
+    }
+
+    private CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere, boolean isBulk) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();
@@ -179,7 +197,7 @@ public final class Holders {
         if (needed <= 0) {
             return CompletableFuture.completedFuture(round);
         }
-        Call call = new Call(round, all, needed, files.size());
+        Call call = new Call(round, all, needed, files.size(), isBulk);
         for (FileToHold file : files) {
             Wanted wanted = new Wanted(call, file);
             synchronized (this) {
@@ -217,24 +235,29 @@ public final class Holders {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
         Question question = new Question(wanted, member, isVoter, scheduler.nanoTime());
         wanted.asked.add(question);
-        if (member.waiting.size() >= MANY) {
-            member.waiting.removeIf(other -> other.wanted.isOver());
-        }
-        member.waiting.add(question);
-        wake(member);
+        enqueue(question);
     }
 
-    private void wake(Member member) {
-        if (member.requests < REQUESTS_PER_MEMBER && !member.waiting.isEmpty()) {
-            member.requests++;
-            scheduler.executeSoon(() -> request(member));
+    private void enqueue(Question question) {
+        Questions queue = question.wanted.call.isBulk ? question.member.bulk : question.member.single;
+        if (queue.waiting.size() >= MANY) {
+            queue.waiting.removeIf(other -> other.wanted.isOver());
+        }
+        queue.waiting.add(question);
+        wake(question.member, queue);
+    }
+
+    private void wake(Member member, Questions queue) {
+        if (queue.requests < REQUESTS_PER_QUEUE && !queue.waiting.isEmpty()) {
+            queue.requests++;
+            scheduler.executeSoon(() -> request(member, queue));
         }
     }
 
     // One request.
 
-    private void request(Member member) {
-        List<Question> asked = take(member);
+    private void request(Member member, Questions queue) {
+        List<Question> asked = take(queue);
         try {
             if (!asked.isEmpty()) {
                 List<HoldAnswer> answers = peers.hold(
@@ -256,19 +279,19 @@ public final class Holders {
             asked.forEach(question -> failed(question, "an unexpected failure"));
         } finally {
             synchronized (this) {
-                member.requests--;
-                wake(member);
+                queue.requests--;
+                wake(member, queue);
             }
         }
     }
 
-    private synchronized List<Question> take(Member member) {
+    private synchronized List<Question> take(Questions queue) {
         List<Question> taken = new ArrayList<>();
         long bytes = 0;
-        while (!member.waiting.isEmpty()
+        while (!queue.waiting.isEmpty()
                 && taken.size() < Protocol.MAX_HELD_FILES
                 && bytes < Protocol.MAX_ANSWER_BYTES) {
-            Question question = member.waiting.remove();
+            Question question = queue.waiting.remove();
             if (!question.wanted.isOver()) {
                 taken.add(question);
                 bytes += question.wanted.file.sizeBytes();
@@ -340,8 +363,7 @@ public final class Holders {
         scheduler.schedule(pause.compareTo(LONGEST_PAUSE) < 0 ? pause : LONGEST_PAUSE, () -> {
             synchronized (this) {
                 if (!question.wanted.isOver()) {
-                    question.member.waiting.add(question);
-                    wake(question.member);
+                    enqueue(question);
                 }
             }
         });

@@ -16,6 +16,7 @@ import io.filereplication.testing.MapManifest;
 import io.filereplication.time.ManualScheduler;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -223,6 +224,21 @@ class HoldersTest {
         hasRound(C, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(three).isCompleted();
+    }
+
+    @Test
+    void aSinglePutDoesNotWaitBehindATreeOrALargeChange() {
+        hasRound(B, manifest.round());
+        List<CompletableFuture<Long>> bulk = new ArrayList<>();
+        for (int i = 0; i < 3_000; i++) {
+            bulk.add(holders.holdInBulk(List.of(file(10)), 0));
+        }
+        bulk.add(holders.hold(Collections.nCopies(3_000, file(10)), 0, true));
+        CompletableFuture<Integer> requests =
+                holders.hold(List.of(file(10)), 0, true).thenApply(round -> Collections.frequency(asked, B));
+        time.runAll();
+        assertThat(requests).as("two requests of the tree, then its own").isCompletedWithValue(3);
+        assertThat(bulk).allSatisfy(put -> assertThat(put).isCompleted());
     }
 
     @Test
