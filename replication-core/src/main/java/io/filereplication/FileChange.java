@@ -98,7 +98,7 @@ public interface FileChange extends AutoCloseable {
     List<FileEntry> commit() throws IOException, StorageException, InterruptedException;
 
     /**
-     * Like {@link #commit}, but does not wait for the result. Blocks while the last put file is made durable on this node, and while too many
+     * Like {@link #commit}, but does not wait for the result. Blocks while the put files are made durable on this node, and while too many
      * changes of this node are pending.
      */
     CompletableFuture<List<FileEntry>> commitAsync();

@@ -7,7 +7,15 @@ import java.util.List;
 /** The main class: {@code Benchmarks NAME}. {@code -Dbenchmark.quick=true} makes the benchmark smaller. */
 public final class Benchmarks {
     private static final List<String> NAMES = List.of(
-            "manifest", "transfer", "disk", "small-files", "tree", "latency", "snapshots", "large-snapshot", "large-manifest");
+            "manifest",
+            "transfer",
+            "disk",
+            "small-files",
+            "tree",
+            "latency",
+            "snapshots",
+            "large-snapshot",
+            "large-manifest");
 
     private Benchmarks() {}
 
@@ -37,7 +45,7 @@ public final class Benchmarks {
             case "manifest" -> new ManifestBenchmark(workspace, report, quick).run();
             case "transfer" -> new TransferBenchmark(workspace, report, quick).inMemory();
             case "disk" -> new TransferBenchmark(workspace, report, quick).onDisk();
- case "tree" -> new TreeBenchmark(workspace, report, quick).run();
+            case "tree" -> new TreeBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();

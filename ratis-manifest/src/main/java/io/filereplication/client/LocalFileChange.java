@@ -38,6 +38,7 @@ import org.jspecify.annotations.Nullable;
 /** A change of the files of this node's group. It keeps the bytes of its puts until the outcome is known. Not thread-safe. */
 final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
+    private static final int MOST_OPEN_FILES = 32;
     private static final int LEAST_COPY_BYTES = 8 * 1024;
     /** Marks a change that is valid in every round, because it puts no new content. Real rounds begin with 1. */
     private static final long NO_ROUND = 0;
@@ -53,8 +54,8 @@ final class LocalFileChange implements FileChange {
     private final Map<FilePath, Prepared> puts = new LinkedHashMap<>();
     private final Map<FilePath, Change.Delete> deletes = new LinkedHashMap<>();
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
-    /** The last put file, if it is not durable yet. */
-    private @Nullable PendingFile last;
+    /** Put files whose bytes are not synced yet. Each has a file descriptor. */
+    private final List<PendingFile> open = new ArrayList<>();
 
     private ByteString application = ByteString.EMPTY;
     private int copies;
@@ -104,7 +105,9 @@ final class LocalFileChange implements FileChange {
             FilePath path, ReadableByteChannel source, Attributes attributes, long sizeHint, SourceCheck check)
             throws IOException, StorageException {
         checkNew(path);
-        syncLast();
+        if (open.size() >= MOST_OPEN_FILES) {
+            syncOpenFiles();
+        }
         try (PutFile file = node.files().beginPut(path, sizeHint)) {
             ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(sizeHint));
             long copied = 0;
@@ -117,17 +120,21 @@ final class LocalFileChange implements FileChange {
             }
             check.requireUnchanged(copied);
             file.write(buffer.flip());
-            last = file.finish();
-            return add(last, attributes);
+            PendingFile whole = file.finish();
+            open.add(whole);
+            return add(whole, attributes);
         }
     }
 
-    /** Makes the last put file durable. The others are durable already, so a change keeps at most one file open. */
-    private void syncLast() throws StorageException {
-        if (last != null) {
-            last.sync();
-            last = null;
+    /** Syncs the bytes of the open files side by side, so that they share the disk's journal commits. */
+    private void syncOpenFiles() throws StorageException {
+        node.scheduler().forEach(open, PendingFile::syncBytes);
+        for (PendingFile file : open) {
+            if (!file.syncBytes()) {
+                file.sync(); // throws the reason
+            }
         }
+        open.clear();
     }
 
     /**
@@ -170,7 +177,7 @@ final class LocalFileChange implements FileChange {
         PendingFile file = Objects.requireNonNull(puts.get(entry.path())).file();
         if (!file.sha256().equals(entry.sha256())) {
             puts.remove(entry.path());
-            last = null;
+            open.remove(file);
             file.close();
             throw new StorageException(
                     StorageException.Kind.CHANGED,
@@ -281,7 +288,10 @@ final class LocalFileChange implements FileChange {
         // change expires and is proposed again.
         CompletableFuture<Long> held = isNew ? hold(toHold) : CompletableFuture.completedFuture(NO_ROUND);
         try {
-            syncLast();
+            syncOpenFiles();
+            for (Prepared put : puts.values()) {
+                put.file().sync();
+            }
         } catch (StorageException e) {
             held.cancel(false);
             letGo();

@@ -425,6 +425,40 @@ final class FileChangeTest {
 
     // Errors of the caller.
 
+    private FileChange putMany(int files) throws Exception {
+        FileChange change = node.files.change();
+        for (int i = 0; i < files; i++) {
+            put(change, FilePath.of("many/" + i), "content " + i);
+        }
+        return change;
+    }
+
+    @Test
+    void theFilesOfAChangeShareOneFsyncOfTheirDirectoryAndAreDurableBeforeTheirRegistration() throws Exception {
+        int before = node.storage.steps().size();
+        CompletableFuture<List<FileEntry>> done = putMany(40).commitAsync();
+        assertThat(node.storage.steps().stream().skip(before)).containsOnlyOnce("sync .filereplication/kept");
+        assertThat(node.storage.steps().stream().skip(before))
+                .filteredOn(step -> step.startsWith("sync .filereplication/partial/put-"))
+                .hasSize(40);
+        assertThat(node.storage.steps()).last().isEqualTo("sync .filereplication/kept");
+        assertThat(node.files.list("many/", null, 100)).isEmpty();
+        node.time.runReady();
+        assertThat(done.join()).hasSize(40);
+    }
+
+    @Test
+    void aFailedFsyncOfAnEarlierFileFailsTheWholeChange() throws Exception {
+        try (FileChange change = putMany(32)) {
+            node.storage.failWhen(StorageException.Kind.FAILED, "sync .filereplication/partial/put-7"::equals);
+            assertThatThrownBy(() -> put(change, A, "1")).isInstanceOf(StorageException.class);
+            node.storage.failWhen(StorageException.Kind.FAILED, step -> false);
+            assertThat(commit(change)).isCompletedExceptionally();
+        }
+        assertThat(node.files.list("", null, 100)).isEmpty();
+        assertThat(node.kept()).isEmpty();
+    }
+
     @Test
     void aChangeNamesAPathOnceAndEndsOnce() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {

@@ -301,8 +301,18 @@ final class KeptFiles {
 
     /** Makes the names in {@code kept/} durable if any has changed. */
     void sync() throws StorageException {
+        sync(lastChange());
+    }
+
+    /** The number of the last change of a name in {@code kept/}. */
+    long lastChange() {
+        return changes.get();
+    }
+
+    /** Makes the names durable, unless they are durable up to {@code change} already. */
+    void sync(long change) throws StorageException {
         long upTo = changes.get();
-        if (synced.get() < upTo) {
+        if (synced.get() < change) {
             disk.sync(Names.KEPT);
             synced.accumulateAndGet(upTo, Math::max);
         }

@@ -13,6 +13,16 @@ public interface PendingFile extends AutoCloseable {
     long sizeBytes();
 
     /**
+     * Does the first part of {@link #sync}, which frees the file's descriptor. Files that all did this part share the second one, the fsync
+     * of their directory. Blocks. A failure is reported by {@link #sync}.
+     *
+     * @return false after a failure
+     */
+    default boolean syncBytes() {
+        return true;
+    }
+
+    /**
      * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are deleted, and the file can only be closed.
      * Without effect after the first success.
      */

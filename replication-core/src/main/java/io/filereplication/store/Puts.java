@@ -171,9 +171,13 @@ final class Puts {
         private final String name;
         private final PrefixDigests content;
         private final Disk.Writer out;
-        /** The durable file. */
+        /** The file in {@code kept/}. */
         private volatile @Nullable PendingFile synced;
 
+        /** The change of {@code kept/} that gave the file its name there, or a later one. */
+        private long nameChange;
+
+        private @Nullable StorageException failure;
         private boolean isOver;
 
         Written(FilePath path, String name, PrefixDigests content, Disk.Writer out) {
@@ -199,29 +203,45 @@ final class Puts {
         }
 
         @Override
-        public void sync() throws StorageException {
-            if (synced != null) {
-                return;
-            }
+        public boolean syncBytes() {
             if (isOver) {
-                throw new StorageException("The put of " + path + " has failed or was closed");
+                return synced != null;
             }
             String keptName = Names.of(path, content.whole());
-            Kept file;
             try {
                 FileStamp stamp = out.sync();
                 out.close();
                 digests.save(content);
-                file = kept.add(name, keptName, path, stamp);
+                synced = new Durable(kept.add(name, keptName, path, stamp), path, sha256(), sizeBytes());
+                nameChange = kept.lastChange();
             } catch (StorageException e) {
-                // Delete the bytes. A second fsync would succeed although the first one lost bytes.
-                close();
-                throw e;
+                fail(e);
+                return false;
             }
             isOver = true;
             undurable.remove(keptName, this);
             collector.written(name);
-            synced = keep(file, path, content);
+            return true;
+        }
+
+        @Override
+        public void sync() throws StorageException {
+            if (!syncBytes()) {
+                throw failure == null ? new StorageException("The put of " + path + " was closed") : failure;
+            }
+            try {
+                kept.sync(nameChange);
+            } catch (StorageException e) {
+                fail(e);
+                throw e;
+            }
+        }
+
+        /** Deletes the bytes. A second fsync would succeed although the first one lost bytes. */
+        private void fail(StorageException why) {
+            close();
+            synced = null;
+            failure = why;
         }
 
         @Override
