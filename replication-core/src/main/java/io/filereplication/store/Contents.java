@@ -279,6 +279,7 @@ final class Contents {
     @Nullable
     PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256) throws StorageException {
         Hashed found = null;
+        FileStamp before = file.stamp();
         // Operators may delete kept files to free space.
         try (Disk.Reader in = disk.read(file.place())) {
             boolean isVerified = in != null && in.stamp().equals(file.stamp());
@@ -294,8 +295,7 @@ final class Contents {
             throw new StorageException(StorageException.Kind.INTERRUPTED, "Hashing " + path + " was interrupted", e);
         }
         if (found == null || !found.digests().whole().equals(sha256)) {
-            kept.drop(file);
-            return null;
+            return kept.dropUnlessReplaced(file, before) ? null : digestsOf(file, path, sha256);
         }
         digests.save(found.digests());
         kept.verified(file, path, found.stamp());

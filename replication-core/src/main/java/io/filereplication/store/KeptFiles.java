@@ -401,16 +401,40 @@ final class KeptFiles {
         }
     }
 
-    /** Deletes a file that also has a published path, or whose bytes do not match its name. */
+    /** Deletes a file that also has a published path. */
     void drop(Kept file) throws StorageException {
         Lock lock = lock(file.name);
         try {
-            if (files.get(file.name) == file) {
-                disk.delete(file.place());
-                files.remove(file.name);
-            }
+            delete(file);
         } finally {
             lock.unlock();
+        }
+    }
+
+    /**
+     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if a whole copy has taken its place.
+     *
+     * @param before the result of {@link Kept#stamp} before the file was opened
+     */
+    boolean dropUnlessReplaced(Kept file, @Nullable FileStamp before) throws StorageException {
+        Lock lock = lock(file.name);
+        try {
+            FileStamp now = file.stamp;
+            if (now != null && !now.equals(before)) {
+                return false;
+            }
+            delete(file);
+            return true;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Requires the lock. */
+    private void delete(Kept file) throws StorageException {
+        if (files.get(file.name) == file) {
+            disk.delete(file.place());
+            files.remove(file.name);
         }
     }
 

@@ -15,8 +15,11 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A received file waits in {@code kept/} for its path, and something else happens to it first. */
 @Timeout(20)
@@ -117,6 +120,37 @@ final class ReceivedFileTest {
         assertThat(restarted.look(entry)).isEqualTo(LocalFiles.Presence.ABSENT);
         assertThat(restarted.received(entry)).isEqualTo(content.length);
         assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
+    }
+
+    /** A pull has opened a bad kept file, or has found none. At this moment, a put keeps the same content. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aGoodCopyIsNotDeletedInPlaceOfTheBadOneThatItHasReplaced(boolean isGone) throws Exception {
+        String name = Names.inKept(Names.of(entry));
+        keep(fixture.start(disk), entry, content);
+        MemoryDisk next = disk.kill();
+        AtomicReference<Store> putsOnce = new AtomicReference<>();
+        Store store = fixture.start(new CountingDisk(next) {
+            @Override
+            public Reader read(String opened) throws StorageException {
+                Reader in = super.read(opened);
+                if (opened.equals(name) && putsOnce.get() != null) {
+                    put(putsOnce.getAndSet(null), "a", content).close();
+                }
+                return in;
+            }
+        });
+        if (isGone) {
+            next.delete(name);
+        } else {
+            next.rot(name, 0);
+        }
+        putsOnce.set(store);
+
+        try (PartialFile file = store.receive(entry)) {
+            assertThat(next.bytes(name)).isEqualTo(content);
+            assertThat(file.digests()).isEqualTo(StoreFixture.digests(content));
+        }
     }
 
     /** The disk reports an error although it has renamed the file. */
