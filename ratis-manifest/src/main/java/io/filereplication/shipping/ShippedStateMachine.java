@@ -393,6 +393,9 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         // Ratis ignores the commit indexes in heartbeats while this member needs a snapshot.
         long committed = heard < before.installed() ? Long.MAX_VALUE : heard;
         TermIndex applied = own.getLastAppliedTermIndex();
+        if (applied == null) {
+            return;
+        }
         boolean isBehind = applied.getIndex() < Math.min(before.committed(), committed);
         synchronized (this) {
             if (!before.equals(catchUp)) {
@@ -436,7 +439,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     @Override
     public TermIndex getLastAppliedTermIndex() {
         TermIndex last = own.getLastAppliedTermIndex();
-        if (Thread.currentThread() != updater) {
+        if (last == null || Thread.currentThread() != updater) {
             return last;
         }
         boolean isEarly = last.getIndex() - told >= entriesPerSnapshot && last.getIndex() - taken < entriesPerSnapshot;
@@ -446,7 +449,8 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     }
 
     private long applied() {
-        return own.getLastAppliedTermIndex().getIndex();
+        TermIndex last = own.getLastAppliedTermIndex(); // Ratis allows null
+        return last == null ? RaftLog.INVALID_LOG_INDEX : last.getIndex();
     }
 
     /** Finds changes that nobody reports: the log goes on without the download, this member has caught up, a snapshot was written in the background. */

@@ -196,7 +196,7 @@ class ServingThreadsTest {
         }
     }
 
-    /** The shared that the plugin creates for a server. */
+    /** The parts that the plugin creates for a server. */
     private static SharedParts shared(RaftProperties properties) {
         return new SharedParts(
                 SERVER,

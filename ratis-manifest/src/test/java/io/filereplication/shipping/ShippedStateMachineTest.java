@@ -186,6 +186,10 @@ class ShippedStateMachineTest {
             }
         }
 
+        private void reset() {
+            setLastAppliedTermIndex(null);
+        }
+
         private void applied(long index) {
             setLastAppliedTermIndex(TermIndex.valueOf(1, index));
         }
@@ -341,6 +345,21 @@ class ShippedStateMachineTest {
         assertThat(ask(15)).isEqualTo(new GateDecision.Wait(-1));
         assertThat(ask(100)).isEqualTo(new GateDecision.Wait(-1));
         assertThat(download.isNeeded()).isFalse();
+    }
+
+    /** Ratis allows that. A state machine may reset itself while it loads a snapshot, and when it is closed. */
+    @Test
+    void aStateMachineMayNameNoAppliedEntry() throws Exception {
+        install(20);
+        machine.takeSnapshot();
+
+        own.reset();
+
+        assertThat(ask(15)).isInstanceOf(GateDecision.Continue.class);
+        assertThat(machine.getLastAppliedTermIndex()).isNull();
+        scheduler.advance(Duration.ofSeconds(3));
+        own.applied(20);
+        assertThat(leasesOfNextSeconds()).containsOnly(20L);
     }
 
     @Test
