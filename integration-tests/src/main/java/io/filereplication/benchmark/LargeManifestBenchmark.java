@@ -121,7 +121,7 @@ final class LargeManifestBenchmark {
                         .setProperties(NodeMain.properties())
                         .setFilter((path, attributes) -> false)
                         .build()) {
-            NodeCommands commands = new NodeCommands(node, home.resolve("files"), new PublishedFiles(), memory);
+            NodeCommands commands = new NodeCommands(node, new PublishedFiles(), memory);
             node.start();
             ChildProcess.serve(answers, words -> switch (words.get(0)) {
                 case "count" -> Long.toString(node.group().manifest().count());
