@@ -21,7 +21,11 @@ public final class LogHistory {
         // Must be read before the history: then no later entry is left out.
         long applied = manifest.appliedIndex();
         UUID history = manifest.history();
-        long first = Math.max(applied + 1, log.getStartIndex());
+        long first = applied + 1;
+if (log.getStartIndex() > first) {
+// An installed snapshot is not loaded yet. The first session after it is not the first one of the history.
+return history;
+}
         for (long index = first; history == null && index <= last && index - first < MAX_ENTRIES; index++) {
             history = beginning(index, log);
         }
