@@ -10,10 +10,12 @@ import java.io.BufferedReader;
 import java.io.BufferedWriter;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
+import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.DateTimeException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -57,7 +59,7 @@ public record Backup(Path directory, List<FileEntry> files) {
     /** Nothing else is ever deleted in the directory of the backups. */
     private static final Pattern INTERRUPTED = Pattern.compile(TIME + "\\.unfinished");
 
-    private static final String LIST = FilePath.RESERVED_SEGMENT + "/files";
+    static final String LIST = FilePath.RESERVED_SEGMENT + "/files";
 
     public Backup {
         files = List.copyOf(files);
@@ -172,7 +174,12 @@ public record Backup(Path directory, List<FileEntry> files) {
             if (!head.has("files") || head.get("files").getAsInt() != files.size()) {
                 throw new IllegalArgumentException("it ends early");
             }
-        } catch (JsonParseException | IllegalArgumentException | IllegalStateException e) {
+        } catch (JsonParseException
+                | IllegalArgumentException
+                | IllegalStateException
+                | UnsupportedOperationException
+                | DateTimeException
+                | CharacterCodingException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The list " + directory.resolve(LIST)
@@ -209,6 +216,9 @@ public record Backup(Path directory, List<FileEntry> files) {
 
     private static Lsn lsn(String text) {
         int dot = text.indexOf('.');
+        if (dot < 0) {
+            throw new IllegalArgumentException(text + " is no version");
+        }
         return new Lsn(Long.parseLong(text.substring(0, dot)), Integer.parseInt(text.substring(dot + 1)));
     }
 }
