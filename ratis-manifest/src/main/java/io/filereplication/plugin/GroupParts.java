@@ -84,8 +84,8 @@ final class GroupParts implements AutoCloseable {
     /** One worker sends log entries. The others complete the writer's futures and close clients. None of them waits for room in the queue. */
     private static final int WRITER_WORKERS = 3;
 
-    /** Workers that ask members to hold files. Up to two workers wait for the same member. */
-    private static final int HOLD_WORKERS = 16;
+    /** Workers that ask members to hold files. Up to three workers wait for the same member. */
+    private static final int HOLD_WORKERS = 24;
 
     private static final Duration DIVISION_CHECK = Duration.ofMillis(200);
 
@@ -122,7 +122,7 @@ final class GroupParts implements AutoCloseable {
     private final AtomicBoolean begun = new AtomicBoolean();
     private volatile SnapshotShipping.State shipping = SnapshotShipping.State.NOT_SHIPPED;
     private final ReplicatedGroup handle;
-    private volatile CompletableFuture<Optional<String>> admission =
+    private volatile CompletableFuture<Optional<String>> firstStartRefusal =
             CompletableFuture.completedFuture(Optional.empty());
     private final List<Supplier<Optional<String>>> otherProblems = new CopyOnWriteArrayList<>();
     /** Only {@link #lookAtRaft} uses this field. */
@@ -516,7 +516,7 @@ final class GroupParts implements AutoCloseable {
 
     /** Takes part in nothing until {@code decision} completes without a refusal. Call this before the server starts. */
     void beginAfter(CompletableFuture<Optional<String>> decision) {
-        admission = decision;
+        firstStartRefusal = decision;
         histories.openAfter(decision);
         var unused = decision.thenRun(this::beginWhenServed);
     }
@@ -540,7 +540,8 @@ final class GroupParts implements AutoCloseable {
 
     /** Begins pulling and serving when the server is known and has loaded the group's manifest. Never blocks. */
     private void beginWhenServed() {
-        boolean isAdmitted = admission.isDone() && admission.join().isEmpty();
+        boolean isAdmitted =
+                firstStartRefusal.isDone() && firstStartRefusal.join().isEmpty();
         if (isAdmitted && isServed && server.get() != null && begun.compareAndSet(false, true)) {
             metrics.register();
             writer.start();

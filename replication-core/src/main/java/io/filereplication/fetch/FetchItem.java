@@ -21,7 +21,7 @@ public record FetchItem(FileEntry entry, PartialFile destination, PrefixHasher h
         Objects.requireNonNull(cancelled, "cancelled");
         if (hasher.position() != destination.length()) {
             throw new IllegalArgumentException("The hasher of " + entry.version() + " has taken " + hasher.position()
-                    + " bytes but " + destination.length() + " are staged");
+                    + " bytes but " + destination.length() + " are here");
         }
     }
 

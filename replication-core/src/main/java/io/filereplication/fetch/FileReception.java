@@ -24,7 +24,7 @@ final class FileReception {
         if (begunAt > entry().sizeBytes()) {
             failed(new FetchException(
                     FetchException.Kind.BAD_OFFSET,
-                    begunAt + " bytes of " + entry().version() + " are staged, but the file has only "
+                    begunAt + " bytes of " + entry().version() + " are here, but the file has only "
                             + entry().sizeBytes()));
         } else if (begunAt == entry().sizeBytes()) {
             // No bytes are missing, for example because the file is empty, so the peer need not be asked.
@@ -32,7 +32,7 @@ final class FileReception {
         } else if (begunAt % Protocol.CHUNK_BYTES != 0) {
             failed(new FetchException(
                     FetchException.Kind.BAD_OFFSET,
-                    "The staged bytes of " + entry().version() + " do not end at a chunk boundary"));
+                    "The partial bytes of " + entry().version() + " do not end at a chunk boundary"));
         }
     }
 
@@ -89,7 +89,7 @@ final class FileReception {
                                     peer + " sent contradictory checksums of " + entry().version())
                             : new FetchException(
                                     FetchException.Kind.BAD_OFFSET,
-                                    "The " + position() + " staged bytes of " + entry().version()
+                                    "The " + position() + " partial bytes of " + entry().version()
                                             + " do not match the copy of " + peer));
         }
         acknowledged = true;
@@ -144,7 +144,7 @@ final class FileReception {
         } else {
             failed(new FetchException(
                     FetchException.Kind.BAD_OFFSET,
-                    "The staged bytes of " + entry().version() + " do not match the checksum"));
+                    "The partial bytes of " + entry().version() + " do not match the checksum"));
         }
     }
 }

@@ -37,6 +37,9 @@ import org.slf4j.LoggerFactory;
 public final class Holders {
     private static final Logger LOG = LoggerFactory.getLogger(Holders.class);
     private static final int REQUESTS_PER_QUEUE = 2;
+    /** Leaves a request to each queue, and one of the member's four permits to other groups. */
+    private static final int REQUESTS_PER_MEMBER = 3;
+
     private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
     private static final int MOST_DOUBLINGS = 7;
@@ -66,7 +69,7 @@ public final class Holders {
      * Creates an object that has asked nobody yet.
      *
      * @param self this node, which holds the files that it puts
-     * @param scheduler its workers wait for the members' answers, up to four workers for each member
+     * @param scheduler its workers wait for the members' answers, up to three workers for each member
      * @param patience a member that makes no progress for this long no longer counts as a possible holder
      */
     public Holders(
@@ -248,7 +251,9 @@ public final class Holders {
     }
 
     private void wake(Member member, Questions queue) {
-        if (queue.requests < REQUESTS_PER_QUEUE && !queue.waiting.isEmpty()) {
+        if (member.single.requests + member.bulk.requests < REQUESTS_PER_MEMBER
+                && queue.requests < REQUESTS_PER_QUEUE
+                && !queue.waiting.isEmpty()) {
             queue.requests++;
             scheduler.executeSoon(() -> request(member, queue));
         }
@@ -280,7 +285,8 @@ public final class Holders {
         } finally {
             synchronized (this) {
                 queue.requests--;
-                wake(member, queue);
+                wake(member, member.single);
+                wake(member, member.bulk);
             }
         }
     }

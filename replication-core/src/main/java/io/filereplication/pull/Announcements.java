@@ -66,7 +66,7 @@ final class Announcements {
         if (ready) {
             log.info(LOG, "caught up: every registered file is here");
         } else {
-            log.info(LOG, "not caught up any more: a snapshot was installed");
+            log.info(LOG, "not caught up any more: the status of this node says why");
         }
         add(new Event("onReadinessChanged", ready, told -> told.onReadinessChanged(ready)), null);
     }

@@ -110,7 +110,7 @@ final class Changes {
     }
 
     /** Unfinished changes that are connected by shared paths. */
-    private static final class Group {
+    private static final class ChangeGroup {
         /** The number of the change that opened this group. Lower numbers are older. */
         long opened;
         /** The paths switch to this state next, unless a newer state is complete earlier. */
@@ -120,7 +120,7 @@ final class Changes {
         /** The number of the last change of each path. */
         final Map<FilePath, Long> changed = new HashMap<>();
 
-        Group(State first) {
+        ChangeGroup(State first) {
             this.opened = first.number;
             this.begun = first;
         }
@@ -159,11 +159,11 @@ final class Changes {
     }
 
     private final Predicate<FileEntry> isHere;
-    private final ByPath<Group> groups = new ByPath<>();
+    private final ByPath<ChangeGroup> groups = new ByPath<>();
     /** Groups that must be checked, because a change or a file has arrived. */
-    private final Set<Group> toLookAt = new LinkedHashSet<>();
+    private final Set<ChangeGroup> toLookAt = new LinkedHashSet<>();
     /** Groups whose begun state was refused by the disk. */
-    private final Set<Group> resting = new LinkedHashSet<>();
+    private final Set<ChangeGroup> resting = new LinkedHashSet<>();
 
     private long lastNumber;
     /** Changes that arrive while the manifest is compared with the files, merged in order; null at other times. */
@@ -183,9 +183,9 @@ final class Changes {
         if (heard != null) {
             heard.add(change);
         } else if (!change.paths.isEmpty()) {
-            Set<Group> connected = groups.touching(change.paths.keySet());
+            Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
             change.number = ++lastNumber;
-            Group group = connected.isEmpty() ? new Group(change) : join(connected);
+            ChangeGroup group = connected.isEmpty() ? new ChangeGroup(change) : join(connected);
             group.newest.add(change);
             change.paths.keySet().forEach(path -> group.changed.put(path, change.number));
             groups.put(change, group);
@@ -233,14 +233,14 @@ final class Changes {
     }
 
     /** Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that does not rest. */
-    private Group join(Set<Group> connected) {
-        Comparator<Group> byAge = Comparator.comparingLong(group -> group.opened);
-        Group oldest = Collections.min(connected, byAge);
-        Group leading = Collections.min(
+    private ChangeGroup join(Set<ChangeGroup> connected) {
+        Comparator<ChangeGroup> byAge = Comparator.comparingLong(group -> group.opened);
+        ChangeGroup oldest = Collections.min(connected, byAge);
+        ChangeGroup leading = Collections.min(
                 connected,
-                Comparator.<Group, Boolean>comparing(resting::contains).thenComparing(byAge));
-        Group largest = Collections.max(connected, Comparator.comparingInt(group -> group.newest.paths.size()));
-        for (Group other : connected) {
+                Comparator.<ChangeGroup, Boolean>comparing(resting::contains).thenComparing(byAge));
+        ChangeGroup largest = Collections.max(connected, Comparator.comparingInt(group -> group.newest.paths.size()));
+        for (ChangeGroup other : connected) {
             if (other != largest) {
                 largest.newest.add(other.newest);
                 largest.changed.putAll(other.changed);
@@ -260,7 +260,7 @@ final class Changes {
 
     /** All bytes of this file are here now. Returns true if an unfinished change has its path. */
     synchronized boolean arrived(FileEntry entry) {
-        Group group = groups.map.get(entry.path());
+        ChangeGroup group = groups.map.get(entry.path());
         if (group != null) {
             toLookAt.add(group);
         }
@@ -272,8 +272,8 @@ final class Changes {
      * asking again.
      */
     synchronized @Nullable State next() {
-        for (Iterator<Group> each = toLookAt.iterator(); each.hasNext(); each.remove()) {
-            Group group = each.next();
+        for (Iterator<ChangeGroup> each = toLookAt.iterator(); each.hasNext(); each.remove()) {
+            ChangeGroup group = each.next();
             if (!resting.contains(group) && (isWhole(group.begun) || overtake(group))) {
                 return group.begun;
             }
@@ -282,7 +282,7 @@ final class Changes {
     }
 
     /** Begins the newest state instead of the begun one, if all its files are here. */
-    private boolean overtake(Group group) {
+    private boolean overtake(ChangeGroup group) {
         boolean isWhole = isWhole(group.newest);
         if (isWhole) {
             group.begun = new State().add(group.newest);
@@ -307,7 +307,7 @@ final class Changes {
      * @return the files that are needed now and are not here
      */
     synchronized List<FileEntry> finished(State done) {
-        Group group = groupOf(done);
+        ChangeGroup group = groupOf(done);
         if (group == null || group.begun != done) {
             return List.of();
         }
@@ -339,7 +339,7 @@ final class Changes {
 
     /** The disk has refused this step. Its group rests, but takes up later changes. */
     synchronized void refused(State step) {
-        Group group = groupOf(step);
+        ChangeGroup group = groupOf(step);
         if (group != null && group.begun == step) {
             resting.add(group);
         }
@@ -353,7 +353,7 @@ final class Changes {
     }
 
     /** The group of a state that may be unfinished. */
-    private @Nullable Group groupOf(State state) {
+    private @Nullable ChangeGroup groupOf(State state) {
         return state.paths.isEmpty()
                 ? null
                 : groups.map.get(state.paths.keySet().iterator().next());
@@ -361,7 +361,7 @@ final class Changes {
 
     /** Returns true until these paths have changed. {@link #compare} forgets them. */
     synchronized boolean isUnfinished(State change) {
-        Group group = groupOf(change);
+        ChangeGroup group = groupOf(change);
         return group != null && group.begun == change;
     }
 
@@ -372,13 +372,13 @@ final class Changes {
 
     /** Returns true if the begun or the newest state of the group gives this file to its path. */
     synchronized boolean awaits(FileEntry entry) {
-        Group group = groups.map.get(entry.path());
+        ChangeGroup group = groups.map.get(entry.path());
         return group != null && (group.newest.has(entry) || group.begun.has(entry));
     }
 
     /** The files that unfinished changes give to this path. */
     synchronized List<FileEntry> awaited(FilePath path) {
-        Group group = groups.map.get(path);
+        ChangeGroup group = groups.map.get(path);
         return group == null
                 ? List.of()
                 : Stream.of(group.newest, group.begun)
@@ -394,7 +394,7 @@ final class Changes {
 
     /** Forgets all changes that are connected with this path, and returns their newest state; null if there are none. */
     synchronized @Nullable State giveUp(FilePath path) {
-        Group group = groups.map.get(path);
+        ChangeGroup group = groups.map.get(path);
         if (group == null) {
             return null;
         }

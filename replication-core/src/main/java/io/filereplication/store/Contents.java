@@ -79,7 +79,7 @@ final class Contents {
         return file != null
                 && (stamp.equals(file.stamp())
                         || stamp.equals(foreign.stampOf(entry))
-                        || foreign.isUnwritten(entry.path(), stamp));
+                        || foreign.hasFailedSync(entry.path(), stamp));
     }
 
     /** See {@link LocalFiles#verify}. */
@@ -101,7 +101,7 @@ final class Contents {
             throw e;
         }
         Sha256 content = found.digests().whole();
-        if (content.equals(entry.sha256()) && foreign.isUnwritten(path, found.stamp())) {
+        if (content.equals(entry.sha256()) && foreign.hasFailedSync(path, found.stamp())) {
             // Copy first: these may be the last readable bytes.
             kept.release(copy(path, content));
         }
@@ -146,8 +146,8 @@ final class Contents {
      * doubtful and a copy must replace it.
      */
     private Presence adopt(FileEntry entry, FileStamp stamp, boolean isDurable) throws StorageException {
-        boolean isUnwritten = foreign.isUnwritten(entry.path(), stamp);
-        if (!isDurable && !isUnwritten) {
+        boolean hasFailedSync = foreign.hasFailedSync(entry.path(), stamp);
+        if (!isDurable && !hasFailedSync) {
             try {
                 syncPlaced(entry.path(), stamp);
             } catch (StorageException e) {
@@ -155,8 +155,8 @@ final class Contents {
                 throw e;
             }
         }
-        record(new PublishedFile(entry, stamp, isUnwritten));
-        return isUnwritten ? Presence.ABSENT : Presence.HERE;
+        record(new PublishedFile(entry, stamp, hasFailedSync));
+        return hasFailedSync ? Presence.ABSENT : Presence.HERE;
     }
 
     private void record(PublishedFile file) throws StorageException {
@@ -242,7 +242,7 @@ final class Contents {
         try {
             disk.sync(path.value());
         } catch (StorageException e) {
-            foreign.notWritten(path, stamp);
+            foreign.syncFailed(path, stamp);
             throw e;
         }
     }

@@ -18,7 +18,7 @@ final class ForeignFiles {
 
     private final Map<FilePath, Content> contents = bounded();
     /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
-    private final Map<FilePath, FileStamp> unwritten = bounded();
+    private final Map<FilePath, FileStamp> failedSyncs = bounded();
 
     private static <T> Map<FilePath, T> bounded() {
         return new LinkedHashMap<>() {
@@ -55,11 +55,11 @@ final class ForeignFiles {
         return known != null && entry.sha256().equals(known.sha256()) ? known.stamp() : null;
     }
 
-    synchronized void notWritten(FilePath path, FileStamp stamp) {
-        unwritten.put(path, stamp);
+    synchronized void syncFailed(FilePath path, FileStamp stamp) {
+        failedSyncs.put(path, stamp);
     }
 
-    synchronized boolean isUnwritten(FilePath path, FileStamp stamp) {
-        return stamp.equals(unwritten.get(path));
+    synchronized boolean hasFailedSync(FilePath path, FileStamp stamp) {
+        return stamp.equals(failedSyncs.get(path));
     }
 }

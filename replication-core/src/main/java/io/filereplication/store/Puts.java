@@ -355,7 +355,7 @@ final class Puts {
     private final class Placing {
         private final FilePath path;
         private @Nullable Hashed found;
-        private boolean isUnwritten;
+        private boolean hasFailedSync;
         /** True if the file counts as a put. */
         private boolean isCounted;
 
@@ -413,8 +413,8 @@ final class Puts {
                 hashed = hasher.hash(path.value(), in, 0);
             }
             // If an earlier fsync of the file has failed, only a copy can be trusted.
-            isUnwritten = foreign.isUnwritten(path, hashed.stamp());
-            if (!isUnwritten) {
+            hasFailedSync = foreign.hasFailedSync(path, hashed.stamp());
+            if (!hasFailedSync) {
                 contents.syncBytes(path, hashed.stamp());
             }
             found = hashed;
@@ -423,7 +423,7 @@ final class Puts {
         /** @param synced the directories that were fsynced, each with its failure */
         void keep(Map<String, Optional<StorageException>> synced) throws StorageException {
             Hashed hashed = Objects.requireNonNull(found, "found");
-            for (String directory : isUnwritten ? List.<String>of() : Names.directoriesOf(path)) {
+            for (String directory : hasFailedSync ? List.<String>of() : Names.directoriesOf(path)) {
                 Optional<StorageException> failed = synced.computeIfAbsent(directory, this::sync);
                 if (failed.isPresent()) {
                     throw failed.get();
@@ -432,14 +432,14 @@ final class Puts {
             Sha256 content = hashed.digests().whole();
             // If a link will be made, KeptFiles.link checks that the file is unchanged. Otherwise check here.
             String name = Names.of(path, content);
-            boolean isLinked = !isUnwritten && kept.get(name) == null;
+            boolean isLinked = !hasFailedSync && kept.get(name) == null;
             Seen seen = isLinked ? null : disk.look(path.value());
             if (hashed.digests().sizeBytes() != hashed.stamp().sizeBytes()
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
                 throw changed();
             }
             digests.save(hashed.digests());
-            Kept file = isUnwritten ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
+            Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
             result = new Durable(file, path, content, hashed.digests().sizeBytes());
         }
 
