@@ -100,6 +100,13 @@ class KubernetesManifestsTest {
                 .containsExactlyInAnyOrder("/files", "/raft", "/secret", "/tmp");
     }
 
+    /** By default, each mount lets the group write to the directory of the control socket, and the node then does not start. */
+    @Test
+    void aReplacedPodFindsTheModesOfItsFilesUnchanged() {
+        assertThat(set.getTemplate().getSpec().getSecurityContext().getFsGroupChangePolicy())
+                .isEqualTo("OnRootMismatch");
+    }
+
     /** Checks that the parser is strict. */
     @Test
     void aFieldThatKubernetesDoesNotKnowIsAnError(@TempDir Path home) throws Exception {
