@@ -56,11 +56,17 @@ final class Identity {
         return names;
     }
 
-    /** Returns the member that has one of these names, or null if there is none or more than one. */
+    /** Returns the member whose host has one of these names, or else whose id has. Returns null if there is none or more than one. */
     static @Nullable RaftPeer find(List<RaftPeer> peers, Set<String> names) {
         List<RaftPeer> found = peers.stream()
                 .filter(peer -> names.stream().anyMatch(name -> isSame(host(peer), name)))
                 .toList();
+        if (found.isEmpty()) {
+            found = peers.stream()
+                    .filter(peer ->
+                            names.stream().anyMatch(name -> isSame(peer.getId().toString(), name)))
+                    .toList();
+        }
         return found.size() == 1 ? found.get(0) : null;
     }
 

@@ -289,7 +289,8 @@ public record NodeSettings(
                     ExitCode.USAGE,
                     "A node needs an id: give --id, or set " + ID
                             + " in the settings. Without one, exactly one member in " + PEERS
-                            + " must have the name of this machine, " + String.join(", ", names));
+                            + " must have the name of this machine, '" + String.join(", ", names)
+                            + "', as its host or id. The variable HOSTNAME overrides this name");
         }
         PeerText.requireTwoPorts(listed);
         String stored = Identity.stored(log);

@@ -28,6 +28,20 @@ class IdentityTest {
         assertThat(found == null ? null : found.getId().toString()).isEqualTo(id);
     }
 
+    @ParameterizedTest
+    @CsvSource({"n2, n2", "n2.example, n2", "n20, "})
+    void theIdSelectsTheMemberIfNoHostHasTheName(String name, String id) throws Exception {
+        RaftPeer found = find(name, "n1=127.0.0.1:1:2", "n2=127.0.0.1:3:4");
+
+        assertThat(found == null ? null : found.getId().toString()).isEqualTo(id);
+    }
+
+    @Test
+    void aHostCountsBeforeAnId() throws Exception {
+        assertThat(find("a", "a=b:1:2", "b=a:1:2").getId()).hasToString("b");
+        assertThat(find("a", "a=a:1:2", "b=a:3:4")).isNull();
+    }
+
     @Test
     void severalMembersOnOneMachineNeedIds() throws Exception {
         assertThat(find("host", "a=host:1:2", "b=host:3:4")).isNull();
