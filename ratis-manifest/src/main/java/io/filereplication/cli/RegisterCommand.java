@@ -69,7 +69,8 @@ final class RegisterCommand extends ControlCommand {
         return registered + (registered == 1 ? " file is" : " files are") + " newly registered"
                 + (failed > 0 ? ", " + failed + " could not be registered" : "")
                 + (registered + failed == 0
-                        ? ": there is no unregistered file whose path begins with '" + prefix + "'"
+                        ? ": there is no unregistered file whose path begins with '" + prefix
+                                + "'. Paths begin below the node's directory of files"
                         : "");
     }
 }
