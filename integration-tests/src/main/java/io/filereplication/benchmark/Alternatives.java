@@ -154,7 +154,7 @@ final class Alternatives implements AutoCloseable {
     double seconds(Tool tool, String name, FileTree tree, Path target) throws IOException, InterruptedException {
         String first = name + "/" + FileTree.name(0);
         return switch (tool) {
-            case RSYNC -> rsync == null ? Double.NaN : seconds(rsync("-r", name, target));
+            case RSYNC -> rsync == null ? Double.NaN : seconds(rsync("-r", name + "/", target));
             case RSYNCS -> rsync == null ? Double.NaN : rsyncsSeconds(name, tree, target);
             case RCLONE -> nginx == null || !isInstalled("rclone") ? Double.NaN : rcloneSeconds(name, target);
             case CURL_OPENSSL -> nginx == null ? Double.NaN : curlSeconds(first, target.resolve("fetched"));
@@ -173,7 +173,7 @@ final class Alternatives implements AutoCloseable {
         if (syncs) {
             command.add("--fsync");
         }
-        command.addAll(List.of("rsync://127.0.0.1:" + rsyncPort + "/files/" + name + "/", target + "/"));
+        command.addAll(List.of("rsync://127.0.0.1:" + rsyncPort + "/files/" + name, target + "/"));
         return command;
     }
 
@@ -183,8 +183,9 @@ final class Alternatives implements AutoCloseable {
             IntStream part =
                     IntStream.range(tree.files() * i / RSYNCS_AT_ONCE, tree.files() * (i + 1) / RSYNCS_AT_ONCE);
             Path list = Files.write(
-                    target.resolve("list-" + i), part.mapToObj(FileTree::name).toList());
-            List<String> command = rsync("--files-from=" + list, name, target.resolve("part-" + i));
+                    target.resolve("list-" + i),
+                    part.mapToObj(file -> name + "/" + FileTree.name(file)).toList());
+            List<String> command = rsync("--files-from=" + list, "", target.resolve("part-" + i));
             rsyncs.add(() -> seconds(command));
         }
         ExecutorService threads = Executors.newFixedThreadPool(RSYNCS_AT_ONCE);
