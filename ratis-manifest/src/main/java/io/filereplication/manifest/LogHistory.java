@@ -22,10 +22,10 @@ public final class LogHistory {
         long applied = manifest.appliedIndex();
         UUID history = manifest.history();
         long first = applied + 1;
-if (log.getStartIndex() > first) {
-// An installed snapshot is not loaded yet. The first session after it is not the first one of the history.
-return history;
-}
+        if (log.getStartIndex() > first) {
+            // An installed snapshot is not loaded yet. The first session after it is not the first one of the history.
+            return history;
+        }
         for (long index = first; history == null && index <= last && index - first < MAX_ENTRIES; index++) {
             history = beginning(index, log);
         }

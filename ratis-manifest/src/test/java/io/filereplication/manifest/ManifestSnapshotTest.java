@@ -1,8 +1,5 @@
 package io.filereplication.manifest;
 
-import org.apache.ratis.proto.RaftProtos;
-import org.apache.ratis.server.raftlog.RaftLog;
-import java.lang.reflect.Proxy;
 import static io.filereplication.manifest.ManifestFixture.all;
 import static io.filereplication.manifest.ManifestFixture.delete;
 import static io.filereplication.manifest.ManifestFixture.loaded;
@@ -19,11 +16,14 @@ import java.io.ByteArrayOutputStream;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import org.apache.ratis.proto.RaftProtos;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.junit.jupiter.api.Test;
 
 /** A damaged snapshot is refused, changes during the writing are not in it, and loading replaces the manifest in one step. */
@@ -214,18 +214,24 @@ class ManifestSnapshotTest {
         assertThat(started.get(FilePath.of("b"))).isNotNull().isSameAs(log.manifest.get(FilePath.of("b")));
     }
 
-/** Otherwise a new member refuses its leader while it loads a large snapshot. */
-@Test
-void theLogAfterASnapshotThatIsNotLoadedNamesNoHistory() {
-Manifest empty = new Manifest(log.manifest.group());
-UUID process = new UUID(1, 2);
+    /** Otherwise a new member refuses its leader while it loads a large snapshot. */
+    @Test
+    void theLogAfterASnapshotThatIsNotLoadedNamesNoHistory() {
+        Manifest empty = new Manifest(log.manifest.group());
+        UUID process = new UUID(1, 2);
 
-assertThat(LogHistory.upTo(0, empty, logThatOpensAt(0, process))).isEqualTo(process);
-assertThat(LogHistory.upTo(50, empty, logThatOpensAt(50, process))).isNull();
-}
+        assertThat(LogHistory.upTo(0, empty, logThatOpensAt(0, process))).isEqualTo(process);
+        assertThat(LogHistory.upTo(50, empty, logThatOpensAt(50, process))).isNull();
+    }
 
-private static RaftLog logThatOpensAt(long start, UUID process) {
-RaftProtos.LogEntryProto open = RaftProtos.LogEntryProto.newBuilder().setStateMachineLogEntry(RaftProtos.StateMachineLogEntryProto.newBuilder().setLogData(LogEntries.open(NodeId.of("n2"), process, 0))).build();
-return (RaftLog) Proxy.newProxyInstance(RaftLog.class.getClassLoader(), new Class<?>[] {RaftLog.class}, (proxy, method, arguments) -> method.getName().equals("getStartIndex") ? start : open);
-}
+    private static RaftLog logThatOpensAt(long start, UUID process) {
+        RaftProtos.LogEntryProto open = RaftProtos.LogEntryProto.newBuilder()
+                .setStateMachineLogEntry(RaftProtos.StateMachineLogEntryProto.newBuilder()
+                        .setLogData(LogEntries.open(NodeId.of("n2"), process, 0)))
+                .build();
+        return (RaftLog) Proxy.newProxyInstance(
+                RaftLog.class.getClassLoader(),
+                new Class<?>[] {RaftLog.class},
+                (proxy, method, arguments) -> method.getName().equals("getStartIndex") ? start : open);
+    }
 }
