@@ -155,8 +155,8 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                         ? send(member, question)
                         : CompletableFuture.failedFuture(failure))
                 .exceptionally(failure -> {
-                    throw new CompletionException(new IOException(
-                            "it cannot be reached: " + rootOf(failure).getMessage(), failure));
+                    throw new CompletionException(
+                            new IOException("it cannot be reached: " + reasonOf(failure), failure));
                 })
                 .thenApply(reply -> {
                     if (!reply.isSuccess()) {
@@ -164,6 +164,11 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                     }
                     return reply.getMessage().getContent();
                 });
+    }
+
+    /** The innermost message, without the system call that Netty puts in front: {@code finishConnect(..) failed with error(-111): }. */
+    private static String reasonOf(Throwable failure) {
+        return String.valueOf(rootOf(failure).getMessage()).replaceFirst("^\\w+\\(\\.\\.\\) failed[^:]*: ", "");
     }
 
     private CompletableFuture<RaftClientReply> send(NodeId member, ByteString question) {

@@ -233,7 +233,7 @@ final class GroupClientTest {
 
     @Test
     void aMemberThatCannotBeReachedIsAskedOnceAndOneWhoseConnectionsBreakTwice() {
-        failures.add(new IOException("connection refused"));
+        failures.add(new IOException("finishConnect(..) failed with error(-111): connection refused"));
         assertThatThrownBy(() -> ask().join()).hasMessageContaining("it cannot be reached: connection refused");
         assertThat(clients.get(0).asked).hasSize(1);
 
