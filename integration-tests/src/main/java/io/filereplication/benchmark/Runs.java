@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.ToDoubleFunction;
@@ -24,9 +25,15 @@ final class Runs<T> {
 
     /** Measures until there are {@code wanted} quiet runs, but at most {@code atMost} times. */
     static <T> Runs<T> of(int wanted, int atMost, Run<T> run) throws Exception {
+        return within(Duration.ofHours(1), wanted, atMost, run);
+    }
+
+    /** Like {@link #of}, but begins no run after {@code limit}. */
+    static <T> Runs<T> within(Duration limit, int wanted, int atMost, Run<T> run) throws Exception {
+        long end = System.nanoTime() + limit.toNanos();
         Runs<T> quiet = new Runs<>();
         Runs<T> noisy = new Runs<>();
-        for (int i = 0; i < atMost && quiet.values.size() < wanted; i++) {
+        for (int i = 0; i < atMost && quiet.values.size() < wanted && System.nanoTime() - end < 0; i++) {
             CpuUse before = CpuUse.now();
             T value = run.measure();
             double foreign = CpuUse.now().foreignSince(before);

@@ -4,6 +4,7 @@ import io.filereplication.benchmark.Alternatives.Tool;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +21,9 @@ final class TreeTransfer implements AutoCloseable {
     private static final long REMOVAL_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(120);
     /** After so many deletes, ext4 creates files slowly for minutes, because it skips the inodes that were freed recently. */
     private static final int MANY_FILES = 10_000;
+
+    /** No further run of a tree begins after this time, so that a slow machine needs less than ten minutes for a benchmark. */
+    private static final Duration LAST_BEGIN = Duration.ofSeconds(75);
 
     private static final Map<String, String> GOALS = Map.of(
             "file_1g_vs_rsync", ">= 0.9",
@@ -81,10 +85,10 @@ final class TreeTransfer implements AutoCloseable {
         delete(source, tree);
     }
 
-    /** Measures {@code runs} times, and reports the ratio to each tool as {@code NAME_vs_TOOL}. */
+    /** Measures up to {@code runs} times, and reports the ratio to each tool as {@code NAME_vs_TOOL}. */
     Runs<Times> measure(Report report, String name, FileTree tree, List<Tool> tools, int runs) throws Exception {
         Path source = write(tree);
-        Runs<Times> times = Runs.of(runs, runs + 1, () -> once(source, tree, tools));
+        Runs<Times> times = Runs.within(LAST_BEGIN, runs, runs + 1, () -> once(source, tree, tools));
         delete(source, tree);
         for (Tool tool : tools) {
             String row = name + "_vs_" + others.nameOf(tool);
