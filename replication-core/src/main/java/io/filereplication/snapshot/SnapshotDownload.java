@@ -199,7 +199,6 @@ public final class SnapshotDownload {
      * again. Never blocks.
      */
     public synchronized void forget() {
-
         least = -1;
         ready = null;
         problem = null;
@@ -215,7 +214,6 @@ public final class SnapshotDownload {
     public synchronized void forgetUpTo(long applied) {
         if (ready == null ? isNeeded() && least <= applied : ready.index() <= applied) {
             forget();
-            scheduler.executeSoon(this::endLease);
         }
     }
 

@@ -500,6 +500,11 @@ final class SnapshotDownloadTest {
 
         download.forgetUpTo(20);
         scheduler.runAll();
+        assertThat(peers.stores.get(A).leastNeeded())
+                .as("the member may still be behind")
+                .isEqualTo(20);
+        download.endLease();
+        scheduler.runAll();
         assertThat(peers.stores.get(A).leastNeeded()).isEqualTo(Long.MAX_VALUE);
     }
 
