@@ -17,7 +17,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -154,7 +153,7 @@ final class Alternatives implements AutoCloseable {
     double seconds(Tool tool, String name, FileTree tree, Path target) throws IOException, InterruptedException {
         String first = name + "/" + FileTree.name(0);
         return switch (tool) {
-            case RSYNC -> rsync == null ? Double.NaN : seconds(rsync("-r", name + "/", target));
+            case RSYNC -> rsync == null ? Double.NaN : seconds(rsync(name, List.of(""), target));
             case RSYNCS -> rsync == null ? Double.NaN : rsyncsSeconds(name, tree, target);
             case RCLONE -> nginx == null || !isInstalled("rclone") ? Double.NaN : rcloneSeconds(name, target);
             case CURL_OPENSSL -> nginx == null ? Double.NaN : curlSeconds(first, target.resolve("fetched"));
@@ -168,24 +167,23 @@ final class Alternatives implements AutoCloseable {
         };
     }
 
-    private List<String> rsync(String choice, String name, Path target) {
-        List<String> command = new ArrayList<>(List.of("rsync", choice, "--whole-file", "--inplace"));
+    private List<String> rsync(String name, List<String> parts, Path target) {
+        List<String> command = new ArrayList<>(List.of("rsync", "-r", "--whole-file", "--inplace"));
         if (syncs) {
             command.add("--fsync");
         }
-        command.addAll(List.of("rsync://127.0.0.1:" + rsyncPort + "/files/" + name, target + "/"));
+        parts.forEach(part -> command.add("rsync://127.0.0.1:" + rsyncPort + "/files/" + name + "/" + part));
+        command.add(target + "/");
         return command;
     }
 
     private double rsyncsSeconds(String name, FileTree tree, Path target) throws IOException, InterruptedException {
+        List<String> parts = tree.parts(RSYNCS_AT_ONCE);
         List<Callable<Double>> rsyncs = new ArrayList<>();
         for (int i = 0; i < RSYNCS_AT_ONCE; i++) {
-            IntStream part =
-                    IntStream.range(tree.files() * i / RSYNCS_AT_ONCE, tree.files() * (i + 1) / RSYNCS_AT_ONCE);
-            Path list = Files.write(
-                    target.resolve("list-" + i),
-                    part.mapToObj(file -> name + "/" + FileTree.name(file)).toList());
-            List<String> command = rsync("--files-from=" + list, "", target.resolve("part-" + i));
+            List<String> part =
+                    parts.subList(parts.size() * i / RSYNCS_AT_ONCE, parts.size() * (i + 1) / RSYNCS_AT_ONCE);
+            List<String> command = rsync(name, part, target.resolve("part-" + i));
             rsyncs.add(() -> seconds(command));
         }
         ExecutorService threads = Executors.newFixedThreadPool(RSYNCS_AT_ONCE);

@@ -6,9 +6,11 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.List;
 import java.util.Locale;
 import java.util.SplittableRandom;
 import java.util.function.LongUnaryOperator;
+import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
@@ -66,6 +68,16 @@ record FileTree(int files, LongUnaryOperator size) {
     /** The path of a file below the root of its tree. */
     static String name(int number) {
         return String.format(Locale.ROOT, "d-%04d/file-%07d.parquet", number / FILES_PER_DIRECTORY, number);
+    }
+
+    /** The directories of the tree, or its files if it has fewer than {@code least} directories. */
+    List<String> parts(int least) {
+        List<String> names = IntStream.range(0, files).mapToObj(FileTree::name).toList();
+        List<String> directories = names.stream()
+                .map(name -> name.substring(0, name.indexOf('/')))
+                .distinct()
+                .toList();
+        return directories.size() < least ? names : directories;
     }
 
     /** Creates the directory {@code target} with a hard link to each file below {@code source}. */

@@ -4,6 +4,7 @@ import io.filereplication.benchmark.Alternatives.Tool;
 import io.filereplication.benchmark.TreeTransfer.Times;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 
 /** The benchmark {@code small-files}: transfers many files of 4 KiB, in memory, on a disk, and to an empty node that catches up. */
@@ -28,7 +29,7 @@ final class SmallFilesBenchmark {
         inMemory();
         onDisk();
         FileTree all = FileTree.of(quick ? 20_000 : 100_000, FILE_BYTES);
-        Runs<Double> seconds = Runs.of(runs, runs + 1, () -> catchUpSeconds(all));
+        Runs<Double> seconds = Runs.within(Duration.ofSeconds(75), runs, runs + 1, () -> catchUpSeconds(all));
         report.addMeasured("catch_up_files_per_second", "files/s", ">= 10000", seconds, s -> all.files() / s);
     }
 
