@@ -367,8 +367,8 @@
               <!-- Tests need UTF-8 file names, whatever the user's locale. -->
               <LC_ALL>C.UTF-8</LC_ALL>
             </environmentVariables>
-            <!-- A cluster test uses about a third of a processor, so six classes run at once. -->
-            <forkCount>6</forkCount>
+            <!-- A cluster test waits much, so five classes run at once. They keep two processors busy. -->
+            <forkCount>5</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <!-- Starts with the packages that have the longest tests: snapshots, documents, deploy. -->
             <runOrder>reversealphabetical</runOrder>

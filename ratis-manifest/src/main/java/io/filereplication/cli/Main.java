@@ -92,6 +92,8 @@ public final class Main {
         // bytes, even if only the leader has changed. Both are retried, and our own code reports the final result.
         set("log.org.apache.ratis.netty.client.NettyClientStreamRpc", verbose ? "info" : "off");
         set("log.org.apache.ratis.client.impl.OrderedAsync", verbose ? "info" : "off");
+        // This one warns when a client stops waiting for a slow answer, which is retried too.
+        set("log.org.apache.ratis.grpc.server.GrpcClientProtocolService", verbose ? "info" : "error");
         if (!verbose) {
             // gRPC warns of each failed lookup of a name, with a stack trace. Ratis reports the same failure in one
             // line.
