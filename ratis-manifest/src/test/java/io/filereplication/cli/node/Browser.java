@@ -33,6 +33,9 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
     private static final Duration PATIENCE = Duration.ofSeconds(60);
 
     private final Process process;
+    /** Copies the output of all of the browser's processes, and so ends with the last of them. */
+    private final Process log;
+
     private final WebSocket socket;
     private final StringBuilder message = new StringBuilder();
     private final AtomicInteger requests = new AtomicInteger();
@@ -76,19 +79,25 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
             command.add("--no-sandbox");
         }
         command.add("about:blank");
-        process = new ProcessBuilder(command)
-                .redirectErrorStream(true)
-                .redirectOutput(profile.resolveSibling("browser.log").toFile())
-                .start();
+        List<Process> started = ProcessBuilder.startPipeline(List.of(
+                new ProcessBuilder(command).redirectErrorStream(true),
+                new ProcessBuilder("cat")
+                        .redirectOutput(profile.resolveSibling("browser.log").toFile())));
+        process = started.get(0);
+        log = started.get(1);
         Path port = profile.resolve("DevToolsActivePort");
         await().atMost(PATIENCE)
                 .until(() -> Files.exists(port) && Files.readAllLines(port).size() > 1);
-        URI pages = URI.create("http://127.0.0.1:" + Files.readAllLines(port).get(0) + "/json/list");
+        URI newPage = URI.create("http://127.0.0.1:" + Files.readAllLines(port).get(0) + "/json/new");
         HttpClient client = HttpClient.newHttpClient();
-        String list = client.send(
-                        HttpRequest.newBuilder(pages).timeout(PATIENCE).build(), HttpResponse.BodyHandlers.ofString())
+        String opened = client.send(
+                        HttpRequest.newBuilder(newPage)
+                                .PUT(HttpRequest.BodyPublishers.noBody())
+                                .timeout(PATIENCE)
+                                .build(),
+                        HttpResponse.BodyHandlers.ofString())
                 .body();
-        JsonObject page = JsonParser.parseString(list).getAsJsonArray().get(0).getAsJsonObject();
+        JsonObject page = JsonParser.parseString(opened).getAsJsonObject();
         socket = client.newWebSocketBuilder()
                 .buildAsync(URI.create(page.get("webSocketDebuggerUrl").getAsString()), this)
                 .orTimeout(PATIENCE.toSeconds(), TimeUnit.SECONDS)
@@ -175,11 +184,15 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
         return complaints;
     }
 
+    /** Waits for the browser's children too: they outlive it, and write into the profile until they end. */
     @Override
     public void close() throws InterruptedException {
-        process.destroy();
-        if (!process.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)) {
-            process.destroyForcibly().waitFor();
+        List<ProcessHandle> children = process.descendants().toList();
+        process.destroyForcibly();
+        children.forEach(ProcessHandle::destroyForcibly);
+        if (!log.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)) {
+            log.destroyForcibly();
+            throw new IllegalStateException("A process of the browser did not end within " + PATIENCE);
         }
     }
 }
