@@ -22,6 +22,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Struct;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.apache.ratis.thirdparty.com.google.protobuf.util.JsonFormat;
 import org.awaitility.Awaitility;
+import org.awaitility.core.ConditionTimeoutException;
 
 /**
  * Runs nodes and commands like a user, with the command-line jar, in a directory of the test. Nodes are processes. Commands run in a
@@ -256,7 +257,26 @@ public final class Commands implements AutoCloseable {
     }
 
     public void await(String what, Callable<Boolean> condition) {
-        Awaitility.await(what).atMost(PATIENCE).pollInterval(POLL).until(condition);
+        try {
+            Awaitility.await(what).atMost(PATIENCE).pollInterval(POLL).until(condition);
+        } catch (ConditionTimeoutException e) {
+            throw new AssertionError(e.getMessage() + endsOfLogs(), e);
+        }
+    }
+
+    /** The logs are deleted with the test's directory, so a failure quotes them. */
+    private String endsOfLogs() {
+        StringBuilder ends = new StringBuilder();
+        for (String id : nodes.keySet()) {
+            ends.append("\n\nThe log of ").append(id).append(" ends with:\n");
+            try {
+                String log = Files.readString(directory(id).resolve("log"));
+                ends.append(log, Math.max(0, log.length() - 4_000), log.length());
+            } catch (IOException e) {
+                ends.append(e);
+            }
+        }
+        return ends.toString();
     }
 
     public static void deleteTree(Path top) throws IOException {

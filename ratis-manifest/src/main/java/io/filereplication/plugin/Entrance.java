@@ -52,7 +52,7 @@ final class Entrance {
         parts.admitTo(new AdmittingGroup());
         boolean isOutside = listed.getPeers().isEmpty();
         if (isOutside) {
-            parts.histories().onlyAddedWhile(() -> hasEmptyLog(parts.division()));
+            parts.histories().onlyAddedWhile(() -> FirstStart.hasEmptyLog(parts.division()));
         }
         // A listener has no vote, so it cannot begin a group. It must be listed before the group has it.
         RaftPeer inList = listed.getPeer(self.getId());
@@ -109,19 +109,13 @@ final class Entrance {
             firstStart.begin(server.getDivision(group));
         }
         if (joining != null) {
-            joining.begin(hasEmptyLog(server.getDivision(group)));
+            joining.begin(FirstStart.hasEmptyLog(server.getDivision(group)));
         }
     }
 
     /** The reason why this node takes part in nothing; empty if it does, or is still asking. */
     Optional<FileReplicationNode.Refusal> refusal() {
         return firstStart == null ? Optional.empty() : firstStart.refusal();
-    }
-
-    private static boolean hasEmptyLog(RaftServer.@Nullable Division here) {
-        return here != null
-                && here.getRaftLog().getNextIndex() == 0
-                && here.getRaftLog().getSnapshotIndex() < 0;
     }
 
     /** Returns true if the log's committed entries make {@code id} a member. */

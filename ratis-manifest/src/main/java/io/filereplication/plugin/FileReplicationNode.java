@@ -226,6 +226,10 @@ public final class FileReplicationNode implements AutoCloseable {
         return plugin.secretIds();
     }
 
+    FileReplicationPlugin plugin() {
+        return plugin;
+    }
+
     /** The underlying Ratis server. */
     public RaftServer server() {
         return server;
@@ -514,6 +518,10 @@ public final class FileReplicationNode implements AutoCloseable {
                 settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "1s");
                 settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "2s");
             }
+            // A leader of Ratis 3.3.0 spins between two heartbeats to an unreachable member, until that counts as slow.
+            settings.setIfUnset(
+                    RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY,
+                    RaftServerConfigKeys.Rpc.timeoutMin(settings).toLong(TimeUnit.MILLISECONDS) + "ms");
             // By default, Ratis reports every 5 s that a member is unreachable.
             settings.setIfUnset(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "1min");
             // By default, Ratis takes no snapshots, keeps every installed snapshot, and never purges the log.

@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 final class FirstAnswers {
     private final NodeId self;
     private final Set<NodeId> others;
-    private final boolean hasNeverVoted;
+    private final boolean mayBeLost;
     private final boolean joins;
     private final Map<NodeId, MemberLog> answers = new TreeMap<>();
 
@@ -47,13 +47,13 @@ final class FirstAnswers {
 
     /**
      * @param others the other listed members
-     * @param hasNeverVoted true if this node's disk has no vote. A member that has lost its disk has forgotten its votes
+     * @param mayBeLost false if this node's disk shows that the node has taken part, but never got a log entry
      * @param joins true if the group may exist without this node. Then only answers count, and no silence
      */
-    FirstAnswers(NodeId self, Collection<NodeId> others, boolean hasNeverVoted, boolean joins) {
+    FirstAnswers(NodeId self, Collection<NodeId> others, boolean mayBeLost, boolean joins) {
         this.self = self;
         this.others = Set.copyOf(others);
-        this.hasNeverVoted = hasNeverVoted;
+        this.mayBeLost = mayBeLost;
         this.joins = joins;
     }
 
@@ -83,10 +83,10 @@ final class FirstAnswers {
     /** {@code isLate} is true if members had enough time to answer. */
     Decision decide(boolean isLate) {
         MemberLog witness = find(said -> said.hasLeader() && said.hasAsker() && (joins || isIn(said)));
-        if (hasNeverVoted && witness != null) {
+        if (mayBeLost && witness != null) {
             return new Decision(Kind.LOST, lostItsLog(witness.id()));
         }
-        if (find(said -> isIn(said) && !(hasNeverVoted && mayHaveWritten(said))) != null) {
+        if (find(said -> isIn(said) && !(mayBeLost && mayHaveWritten(said))) != null) {
             // The others have begun the group with this node on their lists.
             return new Decision(Kind.TAKE_PART, "");
         }

@@ -5,6 +5,9 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.plugin.FileReplicationNode.Refusal;
 import io.filereplication.status.MemberLog;
 import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -32,6 +35,12 @@ final class FirstStart {
     private static final Duration PAUSE = Duration.ofMillis(200);
     /** Pause while this node waits until the group adds it. */
     private static final Duration LONG_PAUSE = Duration.ofSeconds(1);
+
+    /**
+     * This file lies beside the log from the decision to take part until the first log entry. Meanwhile the node may write to the group, so
+     * without the file it would seem to have lost its log. Raft's stored term proves nothing: it outlives deleted log files.
+     */
+    static final String MARKER = "awaits-first-entry";
 
     private final NodeId self;
     private final Collection<NodeId> others;
@@ -93,11 +102,10 @@ final class FirstStart {
                 : Optional.of("This node starts for the first time, and " + waiting);
     }
 
-    /** Begins to ask, unless {@code here} shows that this is not the first start. Does not block. */
+    /** Begins to ask, unless {@code here} shows that this is not the first start. Does not wait for them. */
     void begin(RaftServer.Division here) {
-        boolean isEmpty =
-                here.getRaftLog().getNextIndex() == 0 && here.getRaftLog().getSnapshotIndex() < 0;
-        if (!isEmpty) {
+        if (!hasEmptyLog(here)) {
+            unmarkAtFirstEntry(here);
             decision.complete(Optional.empty());
             return;
         }
@@ -107,9 +115,7 @@ final class FirstStart {
                 "first start: asks {} about the group, and waits {} for their answers",
                 others,
                 joins ? "as long as necessary" : "up to " + patience.toSeconds() + " s");
-        // A member that has lost its Raft directory has also forgotten its votes.
-        boolean hasNeverVoted = here.getInfo().getCurrentTerm() == 0;
-        FirstAnswers answers = new FirstAnswers(self, others, hasNeverVoted, joins);
+        FirstAnswers answers = new FirstAnswers(self, others, !Files.exists(marker(here)), joins);
         others.forEach(member -> ask(member, here, answers));
     }
 
@@ -117,15 +123,49 @@ final class FirstStart {
         var unused = ask.apply(member).handle((said, failure) -> {
             boolean isAdded = here.getRaftLog().getLastCommittedIndex() >= 0;
             boolean isDecidedNow = isAdded ? takePart("") : decide(member, said, answers);
-            if (isDecidedNow && decision.complete(refusal.map(Refusal::sentence))) {
-                log.info(LOG, "first start: decided after {} ms", waited().toMillis());
-            }
-            if (!decision.isDone()) {
+            if (isDecidedNow) {
+                time.executeSoon(() -> conclude(here));
+            } else if (!decision.isDone()) {
                 boolean isLong = refusal.isPresent() || waited().compareTo(patience) > 0;
                 time.schedule(isLong ? LONG_PAUSE : PAUSE, () -> time.executeSoon(() -> ask(member, here, answers)));
             }
             return null;
         });
+    }
+
+    private void conclude(RaftServer.Division here) {
+        if (refusal.isEmpty()) {
+            try {
+                Files.write(marker(here), new byte[0]); // without an fsync: a missing marker is the safe side
+            } catch (IOException e) {
+                log.failure(LOG, "cannot write {}: {}", marker(here), e.toString());
+            }
+            unmarkAtFirstEntry(here);
+        }
+        log.info(LOG, "first start: decided after {} ms", waited().toMillis());
+        decision.complete(refusal.map(Refusal::sentence));
+    }
+
+    private void unmarkAtFirstEntry(RaftServer.Division here) {
+        if (hasEmptyLog(here)) {
+            time.schedule(PAUSE, () -> time.executeSoon(() -> unmarkAtFirstEntry(here)));
+            return;
+        }
+        try {
+            Files.deleteIfExists(marker(here));
+        } catch (IOException e) {
+            log.failure(LOG, "cannot delete {}: {}", marker(here), e.toString());
+        }
+    }
+
+    private static Path marker(RaftServer.Division here) {
+        return here.getRaftStorage().getStorageDir().getCurrentDir().toPath().resolve(MARKER);
+    }
+
+    static boolean hasEmptyLog(RaftServer.@Nullable Division here) {
+        return here != null
+                && here.getRaftLog().getNextIndex() == 0
+                && here.getRaftLog().getSnapshotIndex() < 0;
     }
 
     private Duration waited() {

@@ -40,6 +40,9 @@ final class GroupTable {
 
     private final Map<RaftGroupId, GroupParts> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
+    /** The server outlives the plugin, at least for a moment, and must go on refusing the messages that it refused before. */
+    private final Map<RaftGroupId, Histories> lastHistories = new HashMap<>();
+
     private @Nullable Running running;
     private @Nullable RaftServer known;
     private boolean closed;
@@ -143,10 +146,9 @@ final class GroupTable {
     }
 
     /** The histories of the group's members; null for another group. */
-    @Nullable
-    Histories histories(RaftGroupId id) {
+    synchronized @Nullable Histories histories(RaftGroupId id) {
         GroupParts group = find(id);
-        return group == null ? null : group.histories();
+        return group == null ? lastHistories.get(id) : group.histories();
     }
 
     /**
@@ -263,6 +265,8 @@ final class GroupTable {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
+            open.forEach((id, group) -> lastHistories.put(id, group.histories()));
+            lastHistories.values().forEach(Histories::stopAsking);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());
         }

@@ -67,6 +67,7 @@ final class Histories {
     private volatile CompletableFuture<Optional<String>> admission = WELCOME;
     private volatile BooleanSupplier isOutside = () -> false;
     private volatile boolean hasLostLog;
+    private volatile boolean asks = true;
 
     /**
      * @param ownHistory returns the history of the committed entries in this node's log, or null if there is none yet
@@ -116,6 +117,11 @@ final class Histories {
         }
     }
 
+    /** The plugin closes its clients. From now on, the answers that are here decide. */
+    void stopAsking() {
+        asks = false;
+    }
+
     /** Lets no message pass before {@code decision}. Its result is the reason to refuse all messages, or nothing. */
     void openAfter(CompletableFuture<Optional<String>> decision) {
         admission = decision;
@@ -150,6 +156,9 @@ final class Histories {
         if (!isAdding && isOutside.getAsBoolean()) {
             hasLostLog = true;
             return CompletableFuture.completedFuture(Optional.of(self + " has lost its log, and must not vote again"));
+        }
+        if (!asks) {
+            return isOther(from) ? CompletableFuture.completedFuture(ofAnotherHistory(from)) : WELCOME;
         }
         String own = own();
         if (own == null) {
@@ -189,9 +198,11 @@ final class Histories {
         if (said == null) {
             return Optional.of(from + " does not say to which history of the group it belongs: " + failure);
         }
-        return own == null || said.fits(own)
-                ? Optional.empty()
-                : Optional.of(from + " belongs to another history of the group than " + self);
+        return own == null || said.fits(own) ? Optional.empty() : ofAnotherHistory(from);
+    }
+
+    private Optional<String> ofAnotherHistory(NodeId member) {
+        return Optional.of(member + " belongs to another history of the group than " + self);
     }
 
     private @Nullable String own() {
@@ -258,7 +269,7 @@ final class Histories {
         String own = own();
         if (said != null && own != null && said.hasOther(own)) {
             others.add(member);
-        } else {
+        } else if (asks) {
             others.remove(member);
         }
     }

@@ -394,6 +394,8 @@ class FileReplicationNodeTest {
         try (FileReplicationNode node = builder().build()) {
             RaftProperties effective = node.server().getProperties();
             assertThat(RaftServerConfigKeys.Rpc.timeoutMin(effective)).isEqualTo(TimeDuration.ONE_SECOND);
+            assertThat(RaftServerConfigKeys.Rpc.slownessTimeout(effective).toLong(TimeUnit.MILLISECONDS))
+                    .isEqualTo(1_000);
             assertThat(RaftServerConfigKeys.Rpc.timeoutMax(effective))
                     .isEqualTo(TimeDuration.valueOf(2, TimeUnit.SECONDS));
         }

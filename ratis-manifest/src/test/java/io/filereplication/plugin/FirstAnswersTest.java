@@ -172,7 +172,7 @@ final class FirstAnswersTest {
     }
 
     @Test
-    void aNodeThatHasVotedAndLostNothingGoesOn() {
+    void aNodeThatHasTakenPartAndLostNothingGoesOn() {
         FirstAnswers answers = new FirstAnswers(SELF, OTHERS, false, true);
         answers.add(OTHERS.get(0), Said.BEGUN_AND_MEMBER_HAS_WRITTEN.by(OTHERS.get(0)));
 

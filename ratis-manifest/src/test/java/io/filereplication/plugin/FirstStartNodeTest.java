@@ -1,10 +1,12 @@
 package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -21,7 +23,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -55,7 +60,7 @@ class FirstStartNodeTest {
 
     private FileReplicationNode start(int number, List<RaftPeer> listed, Duration patience) throws IOException {
         FileReplicationNode node = FileReplicationNode.newBuilder()
-                .setPeer(peers.get(number - 1))
+                .setPeer(listed.get(number - 1))
                 .setGroup(RaftGroup.valueOf(group, listed))
                 .setStorageRoot(directory.resolve(number + "/files"))
                 .setRaftDirectory(directory.resolve(number + "/raft"))
@@ -185,6 +190,31 @@ class FirstStartNodeTest {
         assertThat(first.files().get(FilePath.of("new"))).isNull();
         assertThat(second.files().get(FilePath.of("old"))).isNull();
         put(third, "newer");
+
+        first.plugin().close(); // the first half of each stop
+        await().atMost(LIMIT)
+                .untilAsserted(() -> assertThatThrownBy(() -> askForVote(third, peers.get(0)))
+                        .hasStackTraceContaining("another history"));
+    }
+
+    /** The node reaches the leader and writes to the log, but the leader does not reach the node, which listens at a wrong port. */
+    @Test
+    void aNodeThatNeverGotALogEntryHasLostNothing() throws Exception {
+        FileReplicationNode first = start(1, peers, Duration.ZERO);
+        put(start(2, peers, Duration.ZERO), "old");
+        put(first, "older");
+        RaftPeer unreachable = RaftPeer.newBuilder(peers.get(2))
+                .setAddress("127.0.0.1:" + FreePorts.next())
+                .build();
+        try (FileReplicationNode third = start(3, List.of(peers.get(0), peers.get(1), unreachable), LIMIT)) {
+            await().atMost(LIMIT).until(() -> first.group().manifest().session(NodeId.of("n3")) != null);
+        }
+
+        FileReplicationNode third = start(3, peers, LIMIT);
+
+        put(third, "new");
+        Path marker = directory.resolve("3/raft/" + group.getUuid() + "/current/" + FirstStart.MARKER);
+        await().atMost(LIMIT).until(() -> !Files.exists(marker));
     }
 
     @Test
@@ -197,7 +227,31 @@ class FirstStartNodeTest {
         third.close();
         loseRaftDirectory(3);
 
-        awaitRefusal(start(3, peers, LIMIT), "member remove n3");
+        FileReplicationNode empty = start(3, peers, LIMIT);
+        awaitRefusal(empty, "member remove n3");
         put(started.get(0), "new");
+
+        empty.plugin().close(); // the first half of each stop
+        await().atMost(LIMIT)
+                .untilAsserted(() -> assertThatThrownBy(() -> askForVote(started.get(0), peers.get(2)))
+                        .hasStackTraceContaining("must not vote again"));
+        assertThat(empty.server().getDivision(group).getRaftLog().getNextIndex())
+                .isZero();
+        empty.close();
+
+        Files.writeString(directory.resolve("3/raft/" + group.getUuid() + "/current/raft-meta"), "term=1\nvotedFor=\n");
+        awaitRefusal(start(3, peers, LIMIT), "member remove n3");
+    }
+
+    private void askForVote(FileReplicationNode from, RaftPeer to) throws IOException {
+        from.server()
+                .getServerRpc()
+                .requestVote(RequestVoteRequestProto.newBuilder()
+                        .setServerRequest(RaftRpcRequestProto.newBuilder()
+                                .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.toByteString()))
+                                .setRequestorId(from.server().getId().toByteString())
+                                .setReplyId(to.getId().toByteString()))
+                        .setPreVote(true)
+                        .build());
     }
 }
