@@ -47,10 +47,14 @@ final class ChildNode {
         return new ChildNode(workspace, home, peer, arguments);
     }
 
-    /** JVM options of every node. {@code -Dbenchmark.node.options} adds options, for example for a profiler. */
+    /** JVM options of every node, with those of {@code fr node} for the compiler. {@code -Dbenchmark.node.options} adds options, for example for a profiler. */
     private static List<String> options() {
         List<String> options = new ArrayList<>(List.of(
-                "-Xmx1g", "-XX:MaxDirectMemorySize=1g", "-Dorg.slf4j.simpleLogger.log.io.filereplication=warn"));
+                "-XX:FreqInlineSize=50",
+                "-XX:InlineSmallCode=500",
+                "-Xmx1g",
+                "-XX:MaxDirectMemorySize=1g",
+                "-Dorg.slf4j.simpleLogger.log.io.filereplication=warn"));
         String more = System.getProperty("benchmark.node.options", "");
         options.addAll(more.isEmpty() ? List.of() : List.of(more.split(" +")));
         return options;

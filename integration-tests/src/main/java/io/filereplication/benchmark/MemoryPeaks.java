@@ -12,7 +12,7 @@ import org.apache.ratis.thirdparty.io.netty.util.internal.PlatformDependent;
  * but not in use, because Netty keeps allocated chunks, and the heap contains garbage.
  */
 final class MemoryPeaks implements AutoCloseable {
-    private static final long INTERVAL_MILLIS = 5;
+    private static final long INTERVAL_MILLIS = 50;
 
     private final BufferPoolMXBean directPool = ManagementFactory.getPlatformMXBeans(BufferPoolMXBean.class).stream()
             .filter(pool -> pool.getName().equals("direct"))

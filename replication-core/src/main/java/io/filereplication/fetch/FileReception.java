@@ -120,9 +120,7 @@ final class FileReception {
             return;
         }
         try {
-            for (ByteBuffer part : frame.data()) {
-                item.destination().append(part);
-            }
+            item.destination().append(frame.data().toArray(ByteBuffer[]::new));
         } catch (StorageException e) {
             outcome = new FetchOutcome.NotStored(e, received());
             return;

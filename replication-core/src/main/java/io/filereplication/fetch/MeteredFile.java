@@ -39,8 +39,8 @@ public final class MeteredFile implements PartialFile {
     }
 
     @Override
-    public void append(ByteBuffer bytes) throws StorageException {
-        int count = bytes.remaining();
+    public void append(ByteBuffer... bytes) throws StorageException {
+        long count = PartialFile.remaining(bytes);
         file.append(bytes);
         onAppended.accept(count);
     }

@@ -186,9 +186,9 @@ final class ArrivingFiles {
         }
 
         @Override
-        public void append(ByteBuffer bytes) throws StorageException {
-            space.use(bytes.remaining());
-            out().write(bytes, out().length());
+        public void append(ByteBuffer... bytes) throws StorageException {
+            space.use(PartialFile.remaining(bytes));
+            out().append(bytes);
         }
 
         @Override

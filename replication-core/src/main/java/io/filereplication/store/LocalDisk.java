@@ -132,10 +132,13 @@ public final class LocalDisk implements Disk {
         Path path = place(name);
         try {
             requireOpen();
-            return Files.exists(path) || !isFree(name) ? seen(path) : nothing();
+            return seen(path);
         } catch (NoSuchFileException e) {
             return nothing();
         } catch (IOException e) {
+            if (!closed && !Files.exists(path) && isFree(name)) {
+                return nothing(); // for example, a file has the name of a directory above
+            }
             throw failed("look at " + path, e, 0);
         }
     }
@@ -555,6 +558,23 @@ public final class LocalDisk implements Disk {
                 }
             } catch (IOException e) {
                 throw failed("write " + path, e, bytes.remaining());
+            }
+        }
+
+        @Override
+        public void append(ByteBuffer... parts) throws StorageException {
+            if (parts.length == 1) {
+                write(parts[0], length); // needs no seek
+                return;
+            }
+            long end = length + PartialFile.remaining(parts);
+            try {
+                channel.position(length);
+                while (length < end) {
+                    length += channel.write(parts);
+                }
+            } catch (IOException e) {
+                throw failed("write " + path, e, end - length);
             }
         }
 

@@ -26,8 +26,17 @@ public interface PartialFile extends AutoCloseable {
      */
     int read(ByteBuffer target, long position) throws StorageException;
 
-    /** Appends all remaining bytes of {@code bytes}. */
-    void append(ByteBuffer bytes) throws StorageException;
+    /** Appends all remaining bytes of {@code parts}. */
+    void append(ByteBuffer... parts) throws StorageException;
+
+    /** The number of remaining bytes in {@code parts}. */
+    static long remaining(ByteBuffer... parts) {
+        long bytes = 0;
+        for (ByteBuffer part : parts) {
+            bytes += part.remaining();
+        }
+        return bytes;
+    }
 
     /** Shortens the file to {@code length} bytes, at most {@link #length()}. */
     void truncate(long length) throws StorageException;

@@ -180,9 +180,9 @@ final class Receiver {
         }
 
         @Override
-        public void append(ByteBuffer bytes) throws StorageException {
-            Objects.requireNonNull(reserved, "reserved").use(bytes.remaining());
-            out().write(bytes, out().length());
+        public void append(ByteBuffer... bytes) throws StorageException {
+            Objects.requireNonNull(reserved, "reserved").use(PartialFile.remaining(bytes));
+            out().append(bytes);
         }
 
         @Override

@@ -90,6 +90,18 @@ final class Writeback {
             requireIntact();
             unsyncedBytes += bytes.remaining();
             out.write(bytes, position);
+            syncIfDue();
+        }
+
+        @Override
+        public void append(ByteBuffer... parts) throws StorageException {
+            requireIntact();
+            unsyncedBytes += PartialFile.remaining(parts);
+            out.append(parts);
+            syncIfDue();
+        }
+
+        private void syncIfDue() {
             if (unsyncedBytes >= syncBytes && isBusy.compareAndSet(false, true)) {
                 unsyncedBytes = 0;
                 if (!scheduler.tryExecute(this::syncEarly)) {

@@ -9,14 +9,17 @@ import org.jspecify.annotations.Nullable;
  * Runs one step for each item and shares the work with idle workers of a scheduler. The caller runs every step that no worker
  * has taken, so it never depends on a free worker.
  *
- * <p>Meant for steps that wait: a disk completes many parallel fsyncs in about the time of one. Other workers join only after a
- * slow step, because waking a thread costs more than an fsync in memory.
+ * <p>Meant for steps that wait: a disk completes many parallel fsyncs in about the time of one. Other workers join only after
+ * slow steps, because waking a thread costs more than an fsync in memory.
  */
 final class SharedLoop<T> {
     /** Maximum number of threads in the loop, including the caller. */
     static final int MAX_THREADS = 8;
-    /** A step of this duration makes the loop ask for more threads. */
+    /** Steps of this duration make the loop ask for more threads. */
     static final long SLOW_NANOS = TimeUnit.MICROSECONDS.toNanos(200);
+
+    /** On a busy processor, any step may be slow once. So slow steps must outnumber the fast ones before them, up to this number. */
+    private static final int REMEMBERED_FAST_STEPS = 2;
 
     private final List<T> items;
     private final Consumer<T> step;
@@ -46,11 +49,14 @@ final class SharedLoop<T> {
     private void take() {
         enter();
         boolean completed = false;
+        int slowOverFast = 0;
         try {
             for (T item = nextItem(); item != null; item = nextItem()) {
                 long begun = scheduler.nanoTime();
                 step.accept(item);
-                if (scheduler.nanoTime() - begun >= SLOW_NANOS) {
+                slowOverFast += scheduler.nanoTime() - begun >= SLOW_NANOS ? 1 : -1;
+                slowOverFast = Math.max(slowOverFast, -REMEMBERED_FAST_STEPS);
+                if (slowOverFast > 0) {
                     share();
                 }
             }

@@ -56,13 +56,15 @@ public final class MemoryPartialFile implements PartialFile {
     }
 
     @Override
-    public void append(ByteBuffer more) throws StorageException {
+    public void append(ByteBuffer... parts) throws StorageException {
         if (failure != null) {
             throw failure;
         }
-        byte[] taken = new byte[more.remaining()];
-        more.get(taken);
-        bytes.writeBytes(taken);
+        for (ByteBuffer more : parts) {
+            byte[] taken = new byte[more.remaining()];
+            more.get(taken);
+            bytes.writeBytes(taken);
+        }
     }
 
     @Override

@@ -146,13 +146,15 @@ final class BrokenFiles {
     private static PartialFile mixing(PartialFile file, byte[] older) {
         return new ForwardingPartial(file) {
             @Override
-            public void append(ByteBuffer bytes) throws StorageException {
-                ByteBuffer mixed = ByteBuffer.allocate(bytes.remaining());
-                for (long at = length(); bytes.hasRemaining(); at++) {
-                    byte next = bytes.get();
-                    mixed.put(at < older.length / 2 ? older[(int) at] : next);
+            public void append(ByteBuffer... parts) throws StorageException {
+                for (ByteBuffer bytes : parts) {
+                    ByteBuffer mixed = ByteBuffer.allocate(bytes.remaining());
+                    for (long at = length(); bytes.hasRemaining(); at++) {
+                        byte next = bytes.get();
+                        mixed.put(at < older.length / 2 ? older[(int) at] : next);
+                    }
+                    super.append(mixed.flip());
                 }
-                super.append(mixed.flip());
             }
         };
     }

@@ -41,7 +41,7 @@ class ForwardingPartial implements PartialFile {
     }
 
     @Override
-    public void append(ByteBuffer bytes) throws StorageException {
+    public void append(ByteBuffer... bytes) throws StorageException {
         inner.append(bytes);
     }
 

@@ -9,6 +9,7 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.Holders;
+import io.filereplication.store.PartialFile;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -67,9 +68,9 @@ final class WatchedFetcher implements Fetcher {
     private FetchItem metered(FetchItem item) {
         ForwardingPartial destination = new ForwardingPartial(item.destination()) {
             @Override
-            public void append(ByteBuffer bytes) throws StorageException {
+            public void append(ByteBuffer... bytes) throws StorageException {
                 long position = length();
-                int count = bytes.remaining();
+                int count = (int) PartialFile.remaining(bytes);
                 super.append(bytes);
                 String tooMuch = life.meter().took(entry().version(), position, count);
                 if (tooMuch != null) {

@@ -46,6 +46,25 @@ final class LocalDiskTest extends DiskContract {
         return LocalDisk.open(root());
     }
 
+    /** One system call takes at most 1,024 parts. */
+    @Test
+    void appendsAnyNumberOfPartsAtTheEndOfAShortenedFile() throws Exception {
+        byte[] content = bytes(6_000, 1);
+        ByteBuffer[] parts = new ByteBuffer[4_000];
+        for (int i = 0; i < parts.length; i++) {
+            parts[i] = ByteBuffer.wrap(content, 2_000 + i, i % 2 == 0 ? 2 : 0);
+        }
+        try (Disk disk = disk();
+                Disk.Writer file = disk.write("file")) {
+            file.append(ByteBuffer.wrap(content, 0, 3_000));
+            file.truncate(2_000);
+            file.append(parts);
+
+            assertThat(file.length()).isEqualTo(content.length);
+        }
+        assertThat(root().resolve("file")).hasBinaryContent(content);
+    }
+
     /** Other users must not read unverified or deleted files. */
     @Test
     void onlyTheOwnerGetsIntoTheOwnDirectory() throws Exception {

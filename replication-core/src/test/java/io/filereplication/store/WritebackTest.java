@@ -39,7 +39,12 @@ final class WritebackTest {
             assertThat(file.read(piece.clear(), at)).isPositive();
         }
         while (file.length() < CONTENT.length) {
-            file.write(ByteBuffer.wrap(CONTENT, (int) file.length(), PIECE), file.length());
+            int at = (int) file.length();
+            if (at < CONTENT.length / 2) {
+                file.write(ByteBuffer.wrap(CONTENT, at, PIECE), at);
+            } else {
+                file.append(ByteBuffer.wrap(CONTENT, at, PIECE));
+            }
             scheduler.runAll();
         }
         file.sync();

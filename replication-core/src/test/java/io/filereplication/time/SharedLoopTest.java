@@ -26,6 +26,19 @@ class SharedLoopTest {
     }
 
     @Test
+    void oneSlowStepAmongFastOnesAsksNobodyButThreeDo() {
+        List<Integer> asked = new ArrayList<>();
+        SharedLoop.run(List.of(0, 0, 0, 1, 0, 1, 1, 1, 0), scheduler, slow -> {
+            asked.add(scheduler.pending());
+            if (slow == 1) {
+                scheduler.advance(SLOW);
+            }
+        });
+
+        assertThat(asked).containsExactly(0, 0, 0, 0, 0, 0, 0, 0, 1);
+    }
+
+    @Test
     void doesEverythingItselfWhenNobodyIsIdle() {
         SlowTicker busy = new SlowTicker();
         SharedLoop.run(List.of(1, 2, 3), busy, done::add);
