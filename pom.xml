@@ -367,11 +367,11 @@
               <!-- Tests need UTF-8 file names, whatever the user's locale. -->
               <LC_ALL>C.UTF-8</LC_ALL>
             </environmentVariables>
-            <!-- A cluster test waits much, so five classes run at once. They keep two processors busy. -->
-            <forkCount>5</forkCount>
+            <!-- A cluster test waits much, so seven classes run at once. They keep two processors busy. -->
+            <forkCount>7</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
-            <!-- Starts with the packages that have the longest tests: snapshots, documents, deploy. -->
-            <runOrder>reversealphabetical</runOrder>
+            <!-- Ends with the tests of snapshots, which wait least. -->
+            <runOrder>alphabetical</runOrder>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

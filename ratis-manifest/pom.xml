@@ -144,8 +144,9 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
-          <!-- Many of these tests wait for elections. -->
-          <forkCount>4</forkCount>
+          <!-- Many of these tests wait for elections. Those of the package "plugin" wait longest, so they begin early. -->
+          <forkCount>5</forkCount>
+          <runOrder>reversealphabetical</runOrder>
         </configuration>
       </plugin>
       <plugin>

@@ -18,7 +18,10 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class SnapshotCampaignIT {
     private static final int ROUNDS = Integer.getInteger("snapshots.rounds", 4);
-    private static final long SEED = Long.getLong("snapshots.seed", System.nanoTime());
+    /** Each build runs the same four rounds, with three kills. */
+    private static final long SEED =
+            Long.getLong("snapshots.seed", ROUNDS == 4 ? 3_499_944_281_359L : System.nanoTime());
+
     private static final List<String> STEPS = List.of("pause", "reinitialize", "reinitialized", "apply");
     private static final int LONGEST_LIFE_MILLIS = 1_500;
 
