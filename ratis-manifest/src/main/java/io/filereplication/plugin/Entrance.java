@@ -51,13 +51,14 @@ final class Entrance {
         this.parts = parts;
         parts.admitTo(new AdmittingGroup());
         boolean isOutside = listed.getPeers().isEmpty();
-        if (isOutside) {
-            parts.histories().onlyAddedWhile(() -> FirstStart.hasEmptyLog(parts.division()));
-        }
         // A listener has no vote, so it cannot begin a group. It must be listed before the group has it.
         RaftPeer inList = listed.getPeer(self.getId());
         boolean isListener = inList != null && inList.getStartupRole() == RaftPeerRole.LISTENER;
         List<NodeId> first = others(self, listed.getPeers());
+        if (first.isEmpty() && !isListener) {
+            // This includes a founder that lists only itself: its group may have grown before it lost its log.
+            parts.histories().onlyAddedWhile(() -> FirstStart.hasEmptyLog(parts.division()));
+        }
         List<NodeId> asked = joins && isOutside ? others(self, known) : List.of();
         firstStart = first.isEmpty() || isListener ? null : firstStart(self, first, joins, patience);
         joining = asked.isEmpty() ? null : joining(self, asked, marker);
@@ -81,7 +82,7 @@ final class Entrance {
                 parts.log(),
                 parts.raft()::refused);
         parts.alsoReport(first::problem);
-        parts.beginAfter(first.decision());
+        parts.beginAfter(first);
         return first;
     }
 

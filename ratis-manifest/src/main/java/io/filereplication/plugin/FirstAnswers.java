@@ -125,9 +125,12 @@ final class FirstAnswers {
                 .orElse(null);
     }
 
-    /** Older builds cannot tell, and name no history. They are trusted only by a node that has no other way into the group. */
+    /**
+     * A member without a leader may have been cut off while this node wrote. Older builds cannot tell, and name no history. They are trusted
+     * only by a node that has no other way into the group.
+     */
     private boolean mayHaveWritten(MemberLog said) {
-        return said.hasAsker() || (joins && said.history() == null);
+        return said.hasAsker() || (said.history() == null ? joins : !said.hasLeader());
     }
 
     private boolean isIn(MemberLog said) {

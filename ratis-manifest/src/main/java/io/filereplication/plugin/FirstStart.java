@@ -6,8 +6,10 @@ import io.filereplication.plugin.FileReplicationNode.Refusal;
 import io.filereplication.status.MemberLog;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -90,6 +92,11 @@ final class FirstStart {
         return refusal;
     }
 
+    /** Returns true while the group exists without this node. */
+    boolean isAbsent() {
+        return refusal.filter(Refusal::canJoin).isPresent();
+    }
+
     /** Completes with the reason why this node must never take part in the group, or with nothing. */
     CompletableFuture<Optional<String>> decision() {
         return decision;
@@ -135,10 +142,13 @@ final class FirstStart {
 
     private void conclude(RaftServer.Division here) {
         if (refusal.isEmpty()) {
-            try {
-                Files.write(marker(here), new byte[0]); // without an fsync: a missing marker is the safe side
+            Path marker = marker(here);
+            try (FileChannel file = FileChannel.open(marker, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+                    FileChannel directory = FileChannel.open(marker.getParent(), StandardOpenOption.READ)) {
+                file.force(true);
+                directory.force(true);
             } catch (IOException e) {
-                log.failure(LOG, "cannot write {}: {}", marker(here), e.toString());
+                log.failure(LOG, "cannot write {}: {}", marker, e.toString());
             }
             unmarkAtFirstEntry(here);
         }
@@ -147,7 +157,7 @@ final class FirstStart {
     }
 
     private void unmarkAtFirstEntry(RaftServer.Division here) {
-        if (hasEmptyLog(here)) {
+        if (here.getRaftLog().getFlushIndex() < 0 && here.getRaftLog().getSnapshotIndex() < 0) {
             time.schedule(PAUSE, () -> time.executeSoon(() -> unmarkAtFirstEntry(here)));
             return;
         }

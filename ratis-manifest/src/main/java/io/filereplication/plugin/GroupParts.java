@@ -514,10 +514,11 @@ final class GroupParts implements AutoCloseable {
         }
     }
 
-    /** Takes part in nothing until {@code decision} completes without a refusal. Call this before the server starts. */
-    void beginAfter(CompletableFuture<Optional<String>> decision) {
+    /** Takes part in nothing until {@code first} has decided without a refusal. Call this before the server starts. */
+    void beginAfter(FirstStart first) {
+        CompletableFuture<Optional<String>> decision = first.decision();
         firstStartRefusal = decision;
-        histories.openAfter(decision);
+        histories.openAfter(decision, first::isAbsent);
         var unused = decision.thenRun(this::beginWhenServed);
     }
 

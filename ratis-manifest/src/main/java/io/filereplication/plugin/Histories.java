@@ -63,9 +63,15 @@ final class Histories {
     /** When each member last answered a question. */
     private final Map<NodeId, Long> answeredNanos = new ConcurrentHashMap<>();
 
+    /** Members that answer, and have another history. */
     private final Set<NodeId> others = new ConcurrentSkipListSet<>();
+
+    /** The same, but a member that falls silent stays. */
+    private final Set<NodeId> lastKnownOthers = ConcurrentHashMap.newKeySet();
+
     private volatile CompletableFuture<Optional<String>> admission = WELCOME;
     private volatile BooleanSupplier isOutside = () -> false;
+    private volatile BooleanSupplier isAbsent = () -> false;
     private volatile boolean hasLostLog;
     private volatile boolean asks = true;
 
@@ -122,8 +128,14 @@ final class Histories {
         asks = false;
     }
 
-    /** Lets no message pass before {@code decision}. Its result is the reason to refuse all messages, or nothing. */
-    void openAfter(CompletableFuture<Optional<String>> decision) {
+    /**
+     * Lets no message pass before {@code decision}. Its result is the reason to refuse all messages, or nothing.
+     *
+     * @param absent true while the group is known to lack this node. Only then may a leader add it. Ratis marks messages to an old member in
+     *     the same way after it has restarted their sender
+     */
+    void openAfter(CompletableFuture<Optional<String>> decision, BooleanSupplier absent) {
+        isAbsent = absent;
         admission = decision;
     }
 
@@ -139,12 +151,12 @@ final class Histories {
      * Decides about a Raft message. Completes with the reason why the message must not be processed, or with nothing.
      *
      * @param address the sender's address, if the message contains it
-     * @param isAdding true if the sender is adding this node to the group. Such a message does not wait for {@link #openAfter}
+     * @param isAdding true if the sender is adding this node to the group
      */
     CompletableFuture<Optional<String>> refusal(
             Sender sender, NodeId from, @Nullable RaftPeer address, boolean isAdding) {
         CompletableFuture<Optional<String>> decision = admission;
-        if (!decision.isDone() && !isAdding) {
+        if (!decision.isDone() && !(isAdding && isAbsent.getAsBoolean())) {
             return within(decision, self + " asks the other members about the group before it takes part")
                     .thenCompose(reason -> reason.isPresent()
                             ? CompletableFuture.completedFuture(reason)
@@ -158,7 +170,7 @@ final class Histories {
             return CompletableFuture.completedFuture(Optional.of(self + " has lost its log, and must not vote again"));
         }
         if (!asks) {
-            return isOther(from) ? CompletableFuture.completedFuture(ofAnotherHistory(from)) : WELCOME;
+            return lastKnownOthers.contains(from) ? CompletableFuture.completedFuture(ofAnotherHistory(from)) : WELCOME;
         }
         String own = own();
         if (own == null) {
@@ -269,8 +281,12 @@ final class Histories {
         String own = own();
         if (said != null && own != null && said.hasOther(own)) {
             others.add(member);
-        } else if (asks) {
+            lastKnownOthers.add(member);
+        } else {
             others.remove(member);
+            if (said != null && said.history() != null) {
+                lastKnownOthers.remove(member);
+            }
         }
     }
 

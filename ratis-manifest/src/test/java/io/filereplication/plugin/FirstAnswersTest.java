@@ -28,6 +28,7 @@ final class FirstAnswersTest {
         BEGUN_WITH_NEW_MEMBER(true, "n1 n2 n3", true, false),
         BEGUN_AND_MEMBER_HAS_WRITTEN(true, "n1 n2 n3", true, true),
         BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER(true, "n1 n2 n3", false, true),
+        BEGUN_AND_CUT_OFF(true, "n1 n2 n3", false, false),
         BEGUN_WITHOUT_NODE(true, "n2 n3", true, false);
 
         private final boolean isBegun;
@@ -111,7 +112,7 @@ final class FirstAnswersTest {
         for (Course course : all()) {
             if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN)) {
                 assertThat(course.decide(false)).as("%s", course).isEqualTo(Kind.LOST);
-            } else if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER)
+            } else if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
                     && course.has(Said.NOTHING, Said.BEGUN_WITHOUT_NODE)) {
                 assertThat(course.decide(false)).as("%s", course).isIn(Kind.WAIT, Kind.ABSENT);
             }

@@ -31,6 +31,8 @@ import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -50,6 +52,7 @@ class FirstStartNodeTest {
                     .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
                     .build())
             .toList();
+    private final RaftProperties properties = new RaftProperties();
     private final RaftGroupId group = RaftGroupId.randomId();
     private final List<FileReplicationNode> started = new ArrayList<>();
 
@@ -65,6 +68,7 @@ class FirstStartNodeTest {
                 .setStorageRoot(directory.resolve(number + "/files"))
                 .setRaftDirectory(directory.resolve(number + "/raft"))
                 .setSecrets(ClusterSecrets.of("test", SECRET))
+                .setProperties(properties)
                 .setPatience(patience)
                 .build();
         started.add(node);
@@ -192,9 +196,7 @@ class FirstStartNodeTest {
         put(third, "newer");
 
         first.plugin().close(); // the first half of each stop
-        await().atMost(LIMIT)
-                .untilAsserted(() -> assertThatThrownBy(() -> askForVote(third, peers.get(0)))
-                        .hasStackTraceContaining("another history"));
+        awaitRefusedVote(third, peers.get(0), "another history");
     }
 
     /** The node reaches the leader and writes to the log, but the leader does not reach the node, which listens at a wrong port. */
@@ -224,6 +226,8 @@ class FirstStartNodeTest {
         }
         FileReplicationNode third = started.get(2);
         put(third, "old");
+        await().atMost(LIMIT)
+                .until(() -> started.stream().allMatch(node -> node.files().get(FilePath.of("old")) != null));
         third.close();
         loseRaftDirectory(3);
 
@@ -232,15 +236,36 @@ class FirstStartNodeTest {
         put(started.get(0), "new");
 
         empty.plugin().close(); // the first half of each stop
-        await().atMost(LIMIT)
-                .untilAsserted(() -> assertThatThrownBy(() -> askForVote(started.get(0), peers.get(2)))
-                        .hasStackTraceContaining("must not vote again"));
+        awaitRefusedVote(started.get(0), peers.get(2), "must not vote again");
         assertThat(empty.server().getDivision(group).getRaftLog().getNextIndex())
                 .isZero();
         empty.close();
 
         Files.writeString(directory.resolve("3/raft/" + group.getUuid() + "/current/raft-meta"), "term=1\nvotedFor=\n");
         awaitRefusal(start(3, peers, LIMIT), "member remove n3");
+    }
+
+    /** The founder's settings never name the members that it has added. */
+    @Test
+    void aFounderThatLostItsRaftDirectoryDoesNotVoteInItsOldGroup() throws Exception {
+        FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
+        put(first, "old");
+        FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
+        first.group().changeMembers().add(peers.get(1), LIMIT);
+        first.close();
+        loseRaftDirectory(1);
+        RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(5, TimeUnit.MINUTES));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(10, TimeUnit.MINUTES));
+
+        start(1, peers.subList(0, 1), LIMIT);
+
+        awaitRefusedVote(second, peers.get(0), "must not vote again");
+    }
+
+    private void awaitRefusedVote(FileReplicationNode from, RaftPeer to, String reason) {
+        await().atMost(LIMIT)
+                .untilAsserted(
+                        () -> assertThatThrownBy(() -> askForVote(from, to)).hasStackTraceContaining(reason));
     }
 
     private void askForVote(FileReplicationNode from, RaftPeer to) throws IOException {

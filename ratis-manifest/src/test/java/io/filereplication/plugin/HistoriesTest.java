@@ -105,6 +105,34 @@ final class HistoriesTest {
         assertThat(histories.isOther(OTHER)).isTrue();
     }
 
+    @Test
+    void afterThePluginHasClosedTheLastAnswerCounts() {
+        var unused = message();
+        answer(history(THEIRS));
+        unused = message();
+        questions.remove().completeExceptionally(new IOException("closed"));
+
+        histories.stopAsking();
+
+        assertThat(message().join()).isPresent();
+        assertThat(histories.refusal(new Histories.Sender(), NodeId.of("n3"), peer("n3"), false))
+                .isCompletedWithValue(Optional.empty());
+        assertThat(questions).isEmpty();
+    }
+
+    @Test
+    void aLeaderAddsANodeAtItsFirstStartOnlyIfTheGroupLacksIt() {
+        own = null;
+        CompletableFuture<Optional<String>> decision = new CompletableFuture<>();
+        histories.openAfter(decision, () -> true);
+        assertThat(histories.refusal(connection, OTHER, null, true)).isCompletedWithValue(Optional.empty());
+
+        histories.openAfter(decision, () -> false);
+        CompletableFuture<Optional<String>> early = histories.refusal(connection, OTHER, null, true);
+        decision.complete(Optional.of("lost"));
+        assertThat(early.join()).isPresent();
+    }
+
     /** The member was emptied and has joined again, without a new process. */
     @Test
     void aRefusedSenderIsAskedAgainWithItsNextMessage() {
