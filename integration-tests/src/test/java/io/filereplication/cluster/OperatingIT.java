@@ -122,6 +122,9 @@ class OperatingIT {
 
     @Test
     void aSnapshotThatAnOperatorAskedForExistsWhenTheAnswerComes() throws Exception {
+        Path snapshots = cluster.raftDirectory(1)
+                .resolve(cluster.group().getGroupId().getUuid().toString())
+                .resolve("sm");
         for (int i = 0; i < 3; i++) {
             long put = cluster.put(1, "file", new byte[] {(byte) i})
                     .version()
@@ -129,7 +132,8 @@ class OperatingIT {
                     .index();
             long index = cluster.snapshot(1);
             assertThat(index).isGreaterThanOrEqualTo(put);
-            try (Stream<Path> files = Files.walk(cluster.raftDirectory(1))) {
+            // Lists names only: the node renames and deletes files meanwhile.
+            try (Stream<Path> files = Files.list(snapshots)) {
                 assertThat(files).anyMatch(file -> file.toString().matches(".*/sm/snapshot\\.\\d+_" + index));
             }
         }
