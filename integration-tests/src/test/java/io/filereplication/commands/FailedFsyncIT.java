@@ -32,7 +32,8 @@ import org.junit.jupiter.api.io.TempDir;
  * but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and a loop device.
  */
 class FailedFsyncIT {
-    private static final int FILE_BYTES = 8 << 20;
+    /** Only the fsync of a file of this size fails. A node writes further bytes with direct I/O, which fails earlier. */
+    private static final int FILE_BYTES = 4 << 20;
 
     @TempDir
     Path home;
@@ -44,6 +45,7 @@ class FailedFsyncIT {
             commands.startAll("n1", "n2");
             Path pulled = bytes("pulled", 1);
             Path put = bytes("put", 2);
+            Path large = bytes("large", 4, 2 * FILE_BYTES);
 
             disk.fill();
             commands.on("n1", "put", pulled.toString(), "pulled", "--copies", "1")
@@ -52,14 +54,21 @@ class FailedFsyncIT {
                     "a pull that fails",
                     () -> Files.readString(commands.directory("n2").resolve("log"))
                             .contains("cannot publish"));
+            commands.on("n1", "put", large.toString(), "large", "--copies", "1").succeeds();
+            commands.await(
+                    "a direct write that fails",
+                    () -> Files.readString(commands.directory("n2").resolve("log"))
+                            .contains("Cannot write"));
             assertThat(commands.on("n2", "put", put.toString(), "put").code()).isNotZero();
             disk.makeRoom();
             commands.on("n2", "put", put.toString(), "put").succeeds();
             commands.await("pulled on n2", () -> Files.exists(commands.published("n2", "pulled")));
+            commands.await("large on n2", () -> Files.exists(commands.published("n2", "large")));
             commands.stop("n2");
             disk.remount();
 
             assertThat(commands.published("n2", "pulled")).hasSameBinaryContentAs(pulled);
+            assertThat(commands.published("n2", "large")).hasSameBinaryContentAs(large);
             assertThat(commands.published("n2", "put")).hasSameBinaryContentAs(put);
         }
     }
@@ -99,7 +108,11 @@ class FailedFsyncIT {
     }
 
     private Path bytes(String name, int seed) throws IOException {
-        byte[] bytes = new byte[FILE_BYTES];
+        return bytes(name, seed, FILE_BYTES);
+    }
+
+    private Path bytes(String name, int seed, int size) throws IOException {
+        byte[] bytes = new byte[size];
         new Random(seed).nextBytes(bytes);
         return Files.write(home.resolve(name), bytes);
     }

@@ -209,10 +209,13 @@ final class ArrivingFiles {
 
         @Override
         public void discard() throws StorageException {
-            if (isOpen) {
-                truncate(0);
+            try {
+                if (isOpen) {
+                    truncate(0);
+                }
+            } finally {
+                close();
             }
-            close();
         }
 
         /** Deletes an empty file. */

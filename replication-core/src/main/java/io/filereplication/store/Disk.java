@@ -152,7 +152,11 @@ public interface Disk extends AutoCloseable {
         /** Writes all remaining bytes at {@code position}, which must not be above {@link #length()}. After an error, any part of them may be written. */
         void write(ByteBuffer bytes, long position) throws StorageException;
 
-        /** Like {@link #write} of each part at the end of the file. One write of a whole chunk costs ext4 half as much as writes of its parts. */
+        /**
+         * Like {@link #write} of each part at the end of the file. One write of a whole chunk costs ext4 half as much as writes of its parts.
+         *
+         * <p>The write may still be under way on return. If it fails then, a later call throws, and {@link #length()} goes back.
+         */
         default void append(ByteBuffer... parts) throws StorageException {
             for (ByteBuffer part : parts) {
                 write(part, length());

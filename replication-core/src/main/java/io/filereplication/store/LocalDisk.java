@@ -526,6 +526,10 @@ public final class LocalDisk implements Disk {
         private final Path path;
         private final FileChannel channel;
         private long length;
+        /** Has the latest chunks, which may not be in the file yet. */
+        private @Nullable DirectAppends direct;
+
+        private boolean mayBeDirect = DirectAppends.isUsefulOn(store.type());
 
         LocalWriter(String name, Path path, FileChannel channel, long length) {
             this.name = name;
@@ -541,6 +545,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public int read(ByteBuffer target, long position) throws StorageException {
+            endDirect();
             try {
                 return channel.read(target, position);
             } catch (IOException e) {
@@ -550,6 +555,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void write(ByteBuffer bytes, long position) throws StorageException {
+            endDirect();
             long at = position;
             try {
                 while (bytes.hasRemaining()) {
@@ -563,6 +569,10 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void append(ByteBuffer... parts) throws StorageException {
+            if (appendedDirectly(parts)) {
+                return;
+            }
+            endDirect();
             if (parts.length == 1) {
                 write(parts[0], length); // needs no seek
                 return;
@@ -578,8 +588,45 @@ public final class LocalDisk implements Disk {
             }
         }
 
+        /** Returns false if these bytes must go through the page cache. */
+        private boolean appendedDirectly(ByteBuffer... parts) throws StorageException {
+            long bytes = PartialFile.remaining(parts);
+            if (!mayBeDirect || !DirectAppends.isFor(length, bytes) || !channel.isOpen()) {
+                return false;
+            }
+            try {
+                direct = direct == null ? DirectAppends.open(path, length) : direct;
+                if (direct == null) {
+                    return false;
+                }
+                direct.append(parts);
+                length += bytes;
+                return true;
+            } catch (IOException e) {
+                mayBeDirect = false;
+                endDirect(); // throws if a write has failed
+                return false;
+            }
+        }
+
+        /** Waits until the file has all appended chunks. If one has failed, the length is that of the bytes before it. */
+        private void endDirect() throws StorageException {
+            DirectAppends ending = direct;
+            direct = null;
+            if (ending != null) {
+                try {
+                    ending.finish();
+                } catch (IOException e) {
+                    long lostBytes = length - ending.writtenLength();
+                    length = ending.writtenLength();
+                    throw failed("write " + path, e, lostBytes);
+                }
+            }
+        }
+
         @Override
         public void truncate(long newLength) throws StorageException {
+            endDirect();
             try {
                 channel.truncate(newLength);
                 length = Math.min(length, newLength);
@@ -591,6 +638,7 @@ public final class LocalDisk implements Disk {
         /** A large file is synced without interruption, because repeating the work would take long. */
         @Override
         public FileStamp sync() throws StorageException {
+            endDirect();
             try {
                 if (length > INTERRUPTIBLE_BYTES) {
                     LocalDisk.this.sync(name);
@@ -605,6 +653,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void close() {
+            closeQuietly(this::endDirect); // the next writer finds a shorter file
             closeQuietly(channel);
         }
     }
