@@ -28,8 +28,10 @@ final class CommitsDuringCatchUp {
 
     private record Commits(CommitProbe.Latencies idle, CommitProbe.Latencies busy) {}
 
-    void run() throws Exception {
-        Path directory = workspace.inMemory("commits");
+    /** On a disk, the Raft logs share it with the files. */
+    void run(boolean isOnDisk) throws Exception {
+        Path directory = isOnDisk ? workspace.onDisk("commits") : workspace.inMemory("commits");
+        String commit = isOnDisk ? "commit_disk" : "commit";
         List<Path> sources = new ArrayList<>();
         for (int i = 0; i < FILES; i++) {
             sources.add(directory.resolve("source-" + i));
@@ -40,21 +42,21 @@ final class CommitsDuringCatchUp {
             Commits unused = measure(nodes, sources);
             Runs<Commits> runs = Runs.of(quick ? 1 : 3, quick ? 1 : 5, () -> measure(nodes, sources));
             report.addMeasured(
-                    "commit_p99_during_catch_up_vs_idle",
+                    commit + "_p99_during_catch_up_vs_idle",
                     "ratio",
                     "<= 2 (stretch 1.3)",
                     runs,
                     c -> c.busy().p99() / c.idle().p99());
             report.addMeasured(
-                    "commit_idle_p99_ms", "ms", "", runs, c -> c.idle().p99());
+                    commit + "_idle_p99_ms", "ms", "", runs, c -> c.idle().p99());
             report.addMeasured(
-                    "commit_during_catch_up_p99_ms",
+                    commit + "_during_catch_up_p99_ms",
                     "ms",
                     "",
                     runs,
                     c -> c.busy().p99());
             report.addMeasured(
-                    "commit_during_catch_up_p50_ms",
+                    commit + "_during_catch_up_p50_ms",
                     "ms",
                     "",
                     runs,

@@ -33,7 +33,7 @@ final class TransferBenchmark {
             measure(transfer, "files_4x1g", four, FOR_MANY_FILES);
             measure(transfer, "mix", mix, List.of(Tool.RSYNC, Tool.RSYNCS, Tool.RCLONE, Tool.CP));
         }
-        new CommitsDuringCatchUp(workspace, report, quick).run();
+        new CommitsDuringCatchUp(workspace, report, quick).run(false);
     }
 
     void onDisk() throws Exception {
@@ -43,6 +43,7 @@ final class TransferBenchmark {
             measure(transfer, "files_4x1g_disk", four, FOR_MANY_FILES);
             measure(transfer, "mix_disk", mix, FOR_MANY_FILES);
         }
+        new CommitsDuringCatchUp(workspace, report, quick).run(true);
     }
 
     /** Large files come one at a time here, so that Netty has no more memory afterwards than one pull needs. */
