@@ -109,11 +109,13 @@ final class PullQueue {
         return offer;
     }
 
-    /** Adds a pull of a kept file. Such a pull needs no worker, and there is always room for it. */
+    /** Adds a pull of a kept file, or ends the wait of its present pull. Such a pull needs no worker, and there is always room for it. */
     Offer offerKept(FileEntry entry) {
         Offer offer = add(entry, Occasion.REGISTERED, true);
         if (offer == Offer.ADDED) {
             puller.publishQueue.wake();
+        } else {
+            foundKept(entry);
         }
         return offer;
     }

@@ -593,6 +593,22 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
+    /** No member has the file, and an operator puts it again. The log has nothing new, so the put itself tells the puller. */
+    @Test
+    void anUnavailableFileThatIsPutAgainIsPublishedAtOnce() {
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        node.started();
+        node.advance(Duration.ofHours(1));
+        assertThat(node.count("unavailable")).isEqualTo(1);
+
+        node.files.put(PATH, NEW);
+        node.puller.enqueue(entry);
+        node.run();
+
+        node.assertHere(entry);
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
     /** Lesson 32: the delete is applied between the last check of the manifest and the rename. */
     @Test
     void aFileThatIsDeletedWhileItIsBeingPublishedIsRemoved() {
