@@ -111,10 +111,11 @@ final class Pull {
     /** The first peer to ask, if a worker has found out and put the pull back. */
     @Nullable
     NodeId startsAt;
-    /** True if the file at the path was hashed and has other content. */
-    boolean hashedHere;
-    /** True if the file at the path could not be hashed. See {@link PullQueue#unreadable}. */
-    boolean unreadable;
+    /**
+     * True if the file at the path has other content or could not be read, so that the next try asks the peers. The try after that looks
+     * at the path again: the disk may have recovered, or an operator may have brought the only good copy.
+     */
+    boolean skipsPath;
     /** True if a peer sent some of the bytes. */
     boolean fromPeer;
     /** Peers that sent bad bytes of this version. They are asked last. */

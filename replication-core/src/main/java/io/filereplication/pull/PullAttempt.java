@@ -99,7 +99,7 @@ final class PullAttempt {
             LocalFiles.Presence presence = puller.files.look(entry);
             if (presence == LocalFiles.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
-            } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.hashedHere && !pull.unreadable) {
+            } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.skipsPath) {
                 end(Verdict.VERIFY, "the content of the file at its path is unknown");
             } else {
                 openPartial();

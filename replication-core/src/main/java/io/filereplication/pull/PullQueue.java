@@ -410,13 +410,10 @@ final class PullQueue {
         return pull;
     }
 
-    /**
-     * The file at the path could not be hashed, so the next try asks the peers. If that fails, the file is read again: the disk may have
-     * recovered, and may have the only good copy.
-     */
+    /** The file at the path could not be hashed. This counts as an attempt, and the next one asks the peers. */
     synchronized void unreadable(Pull pull) {
         retry(pull, "cannot verify the file here");
-        pull.unreadable = true;
+        pull.skipsPath = true;
     }
 
     // Retries.
@@ -427,7 +424,7 @@ final class PullQueue {
             return;
         }
         markMissing(pull);
-        pull.unreadable = false;
+        pull.skipsPath = false;
         pull.attempts++;
         pull.uncounted = 0;
         int late = pull.attempts - config.attempts();
@@ -446,7 +443,7 @@ final class PullQueue {
     /** Retries soon. This does not count as an attempt. */
     synchronized void retrySoon(Pull pull, String reason) {
         if (!pull.hasEnded()) {
-            pull.unreadable = false;
+            pull.skipsPath = false;
             awaitRetry(pull, shortPause(pull.uncounted++), reason);
         }
     }

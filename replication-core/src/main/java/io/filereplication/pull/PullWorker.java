@@ -275,7 +275,7 @@ final class PullWorker {
                 puller.arrived(entry);
             } else {
                 doubt(entry);
-                pull.hashedHere = true;
+                pull.skipsPath = true;
                 queue.putBack(List.of(pull), "the file here has other content");
             }
         } catch (StorageException e) {

@@ -609,6 +609,24 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
+    /** The only copy is damaged, and an operator copies the file from a backup to its path. */
+    @Test
+    void aGoodCopyInPlaceOfADamagedOneIsFoundByTheNextTry() {
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        node.files.write(PATH, new byte[NEW.length]);
+        node.started();
+        node.advance(Duration.ofHours(1));
+        assertThat(node.count("unavailable")).isEqualTo(1);
+        assertThat(node.files.verified).containsExactly(entry.version());
+
+        node.files.write(PATH, NEW);
+        node.puller.runCatchUp();
+        node.run();
+
+        node.assertHere(entry);
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
     /** Lesson 32: the delete is applied between the last check of the manifest and the rename. */
     @Test
     void aFileThatIsDeletedWhileItIsBeingPublishedIsRemoved() {
