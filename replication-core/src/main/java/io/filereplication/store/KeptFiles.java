@@ -365,6 +365,20 @@ final class KeptFiles {
         }
     }
 
+    /** Returns true if the disk has the file unchanged. Otherwise marks the file as doubtful. */
+    boolean isStillWhole(String name) throws StorageException {
+        Lock lock = lock(name);
+        try {
+            boolean isWhole = findWhole(name) != null;
+            if (!isWhole) {
+                doubt(name);
+            }
+            return isWhole;
+        } finally {
+            lock.unlock();
+        }
+    }
+
     /** Marks the file as verified after a hash. */
     void verified(Kept file, FilePath path, FileStamp stamp) {
         file.path = path;

@@ -69,6 +69,7 @@ final class Publisher {
                 if (file.outcome == null && isHere(file.entry)) {
                     file.outcome = Outcome.of(Result.ALREADY_HERE);
                 } else {
+                    file.lookAtKeptFile();
                     missing.add(file);
                 }
             }
@@ -283,7 +284,7 @@ final class Publisher {
         final FileEntry entry;
         final String name;
         private final @Nullable Kept bytes;
-        private final @Nullable FileStamp stamp;
+        private @Nullable FileStamp stamp;
 
         @Nullable
         Outcome outcome;
@@ -293,6 +294,13 @@ final class Publisher {
             this.name = Names.of(entry);
             this.bytes = kept.use(name);
             this.stamp = bytes == null ? null : bytes.stamp();
+        }
+
+        /** Without this look, a switch would notice a deleted kept file only after it has changed the other paths. */
+        void lookAtKeptFile() throws StorageException {
+            if (!kept.isStillWhole(name)) {
+                stamp = null;
+            }
         }
 
         /** Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. */

@@ -108,6 +108,24 @@ class PullerChangesTest {
         files.forEach(node::assertHere);
     }
 
+    /** An operator frees disk space while a change waits for its last file. */
+    @Test
+    void aChangeIsNotShownInPartIfOneOfItsKeptFilesWasDeleted() throws StorageException {
+        FileEntry old = change("rows", List.of(FilePath.of("1"))).get(0);
+        node.fetcher.withheld.add(INDEX);
+        List<FileEntry> files = change("merged", List.of(MERGED, INDEX), old.path());
+        node.files.disk.delete(".filereplication/kept/" + node.files.kept().get(0));
+        node.fetcher.withheld.add(MERGED);
+
+        arrives(INDEX);
+        node.assertHere(old);
+        node.assertNotHere(INDEX);
+
+        arrives(MERGED);
+        files.forEach(node::assertHere);
+        node.assertNotHere(old.path());
+    }
+
     private void block(String prefix) {
         node.files.disk.block(name -> name.startsWith(prefix));
     }
