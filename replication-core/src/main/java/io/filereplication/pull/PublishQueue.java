@@ -222,7 +222,13 @@ final class PublishQueue {
     private boolean publish(Changes.State change) {
         List<FileEntry> files = change.files();
         long begun = puller.scheduler.nanoTime();
-        Changed changed = puller.files.change(files, change.removed(), () -> changes.isUnfinished(change));
+        Changed changed;
+        try {
+            changed = puller.files.change(files, change.removed(), () -> changes.isUnfinished(change));
+        } catch (RuntimeException e) {
+            puller.log.error(LOG, "publishing a change failed unexpectedly; will retry", e);
+            return false;
+        }
         if (!changed.hasChanged() && !changes.isUnfinished(change)) {
             return true;
         }

@@ -126,6 +126,21 @@ class PullerChangesTest {
         node.assertNotHere(old.path());
     }
 
+    @Test
+    void aFailureThatNobodyExpectedLosesNoChangeAndDelaysNoOtherFile() {
+        node.files.hook = step -> {
+            if (step.equals("change")) {
+                throw new IllegalStateException("expected by the test");
+            }
+        };
+        List<FileEntry> files = change("new", List.of(MERGED, INDEX));
+        node.assertHere(change("alone", List.of(LATEST)).get(0));
+
+        node.files.hook = step -> {};
+        node.advance(Duration.ofSeconds(2));
+        files.forEach(node::assertHere);
+    }
+
     private void block(String prefix) {
         node.files.disk.block(name -> name.startsWith(prefix));
     }
