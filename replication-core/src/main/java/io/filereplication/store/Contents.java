@@ -298,7 +298,7 @@ final class Contents {
             return kept.dropUnlessReplaced(file, before) ? null : digestsOf(file, path, sha256);
         }
         digests.save(found.digests());
-        kept.verified(file, path, found.stamp());
+        kept.verified(file, before, path, found.stamp());
         return found.digests();
     }
 }

@@ -379,11 +379,27 @@ final class KeptFiles {
         }
     }
 
-    /** Marks the file as verified after a hash. */
-    void verified(Kept file, FilePath path, FileStamp stamp) {
-        file.path = path;
-        file.sizeBytes = stamp.sizeBytes();
-        file.stamp = stamp;
+    /**
+     * Marks the file as verified after a hash, unless a whole copy has taken its place.
+     *
+     * @param before the result of {@link Kept#stamp} before the file was opened
+     */
+    void verified(Kept file, @Nullable FileStamp before, FilePath path, FileStamp stamp) {
+        Lock lock = lock(file.name);
+        try {
+            if (!isReplaced(file, before)) {
+                file.path = path;
+                file.sizeBytes = stamp.sizeBytes();
+                file.stamp = stamp;
+            }
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private static boolean isReplaced(Kept file, @Nullable FileStamp before) {
+        FileStamp now = file.stamp;
+        return now != null && !now.equals(before);
     }
 
     /** Marks the file as doubtful. It must be hashed before it is used again. */
@@ -433,8 +449,7 @@ final class KeptFiles {
     boolean dropUnlessReplaced(Kept file, @Nullable FileStamp before) throws StorageException {
         Lock lock = lock(file.name);
         try {
-            FileStamp now = file.stamp;
-            if (now != null && !now.equals(before)) {
+            if (isReplaced(file, before)) {
                 return false;
             }
             delete(file);

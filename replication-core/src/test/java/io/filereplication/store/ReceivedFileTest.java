@@ -153,6 +153,29 @@ final class ReceivedFileTest {
         }
     }
 
+    /** After a restart, a pull hashes a kept file while the application repeats its put. */
+    @Test
+    void aKeptFileThatAPutHasReplacedDuringItsHashCanBeRead() throws Exception {
+        String name = Names.inKept(Names.of(entry));
+        keep(fixture.start(disk), entry, content);
+        AtomicReference<Store> putsOnce = new AtomicReference<>();
+        Store store = fixture.start(new CountingDisk(disk.kill()) {
+            @Override
+            public Reader read(String opened) throws StorageException {
+                Reader in = super.read(opened);
+                if (opened.equals(name) && putsOnce.get() != null) {
+                    put(putsOnce.getAndSet(null), "a", content).close();
+                }
+                return in;
+            }
+        });
+        putsOnce.set(store);
+
+        store.receive(entry).close();
+
+        assertThat(StoreFixture.served(store, entry)).isEqualTo(content);
+    }
+
     /** The disk reports an error although it has renamed the file. */
     @Test
     void aPromisedFileIsPublishedAfterARenameThatOnlySeemedToFail() throws Exception {
