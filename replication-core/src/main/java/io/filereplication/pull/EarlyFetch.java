@@ -36,11 +36,15 @@ final class EarlyFetch {
     /** The version of a file that is not registered yet. */
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
+    private static final int MOST_WITHOUT_ROOM = 1_024;
+
     private final Puller puller;
     private final LocalFiles files;
     private final NodeLog log;
     /** Larger files that are being fetched. */
     private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
+    /** Larger files whose last fetch found no room, until the member asks again. */
+    private final Set<FileToHold> withoutRoom = ConcurrentHashMap.newKeySet();
 
     EarlyFetch(Puller puller) {
         this.puller = puller;
@@ -121,11 +125,12 @@ final class EarlyFetch {
     }
 
     private void fetchInBackground(NodeId asker, Item item) {
+        boolean hadNoRoom = withoutRoom.remove(item.file);
         boolean isRunning = background.contains(item.file);
         if (!isRunning && background.size() < puller.config.workers() && background.add(item.file)) {
             isRunning = puller.scheduler.tryExecute(() -> {
                 try {
-                    puller.threads.run(() -> fetch(asker, List.of(item)));
+                    puller.threads.run(() -> fetchLarge(asker, item.file));
                 } finally {
                     background.remove(item.file);
                 }
@@ -134,7 +139,22 @@ final class EarlyFetch {
                 background.remove(item.file);
             }
         }
-        item.answer = isRunning ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
+        if (hadNoRoom) {
+            item.answer = HoldAnswer.NO_ROOM;
+        } else {
+            item.answer = isRunning ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
+        }
+    }
+
+    private void fetchLarge(NodeId asker, FileToHold file) throws InterruptedException {
+        Item item = new Item(asker, file);
+        fetch(asker, List.of(item));
+        if (HoldAnswer.NO_ROOM.equals(item.answer)) {
+            if (withoutRoom.size() >= MOST_WITHOUT_ROOM) {
+                withoutRoom.clear(); // most of these puts have ended
+            }
+            withoutRoom.add(file);
+        }
     }
 
     private long received(Item item) {

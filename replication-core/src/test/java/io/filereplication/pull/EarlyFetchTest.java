@@ -10,6 +10,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
+import io.filereplication.store.MemoryDisk;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -69,6 +70,24 @@ class EarlyFetchTest {
         assertThat(hold(LARGE)).isEqualTo(HoldAnswer.fetching(0));
         node.run();
         assertThat(hold(LARGE).state()).isEqualTo(State.HELD);
+    }
+
+    @Test
+    void theAskerHearsThatALargeFileHasNoRoomUntilItHas() {
+        try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
+            List<FileToHold> large = List.of(file(LARGE));
+            full.fetcher.has(A, LARGE);
+            full.files.fill();
+            full.puller.hold(A, large);
+            full.run();
+            assertThat(full.puller.hold(A, large)).containsExactly(HoldAnswer.NO_ROOM);
+            full.run();
+            assertThat(full.puller.hold(A, large)).containsExactly(HoldAnswer.NO_ROOM);
+
+            full.files.makeRoom();
+            full.run();
+            assertThat(full.puller.hold(A, large).get(0).state()).isEqualTo(State.HELD);
+        }
     }
 
     /** The put does not wait for this node, so the file is registered during the fetch. */
