@@ -40,7 +40,7 @@ final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
     private static final int MOST_OPEN_FILES = 32;
     private static final int LEAST_COPY_BYTES = 8 * 1024;
-    /** Marks a change that is valid in every round, because it puts no new content. Real rounds begin with 1. */
+    /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
     private static final long NO_ROUND = 0;
     /** An error message names at most this many conflicts. */
     private static final int NAMED_CONFLICTS = 10;
@@ -277,16 +277,11 @@ final class LocalFileChange implements FileChange {
 
     /** Waits until this node and enough other voters hold the bytes, and then submits the change. The others fetch them while this node syncs them. */
     private void propose(Change change, CompletableFuture<List<FileEntry>> done) {
-        List<FileToHold> toHold = new ArrayList<>();
-        boolean isNew = false;
-        for (Change.Put put : change.puts()) {
-            FileEntry present = node.manifest().get(put.path());
-            isNew |= present == null || !present.hasContent(put.sha256(), put.sizeBytes());
-            toHold.add(new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()));
-        }
-        // If the path has this content already, no copies are needed. If the manifest has other content by then, the
-        // change expires and is proposed again.
-        CompletableFuture<Long> held = isNew ? hold(toHold) : CompletableFuture.completedFuture(NO_ROUND);
+        // Content that is registered already needs holders too: it may have fewer copies than this change asks for.
+        List<FileToHold> toHold = change.puts().stream()
+                .map(put -> new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()))
+                .toList();
+        CompletableFuture<Long> held = toHold.isEmpty() ? CompletableFuture.completedFuture(NO_ROUND) : hold(toHold);
         try {
             syncOpenFiles();
             for (Prepared put : puts.values()) {

@@ -260,22 +260,28 @@ final class FileChangeTest {
         assertThat(commit(put(node.files.change(), A, "rows").copies(1))).isCompleted();
     }
 
-    /** A majority already holds the content, because it is registered at this path. */
+    /** A registered file may have had one copy from the start, or may be put again because its copies were lost. */
     @Test
-    void theSameContentAgainNeedsNoHolders() throws Exception {
-        put(A, "rows");
+    void theSameContentAgainIsDoneOnlyWhenAMajorityHoldsIt() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
-        assertThat(commit(put(node.files.change(), A, "rows"))).isCompleted();
+        FileEntry first = commit(put(node.files.change(), A, "rows").copies(1)).join().get(0);
+
+        CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
+        node.time.pass(Duration.ofSeconds(3));
+        assertThat(done).isNotDone();
+
+        node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 4));
+        node.time.pass(Duration.ofSeconds(3));
+        assertThat(done).isCompletedWithValue(List.of(first));
     }
 
-    /** Another node deletes the file before the log entry is applied, so a majority must hold the bytes again. */
+    /** Another node deletes the file before the log entry is applied, so the content is new after all. */
     @Test
     void theSameContentNeedsHoldersIfItWasReplacedMeanwhile() throws Exception {
         put(A, "rows");
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
-        node.log.meanwhile = () ->
-                node.log.write(OTHER, new Change(1, List.of(new Change.Delete(A, null)), List.of(), ByteString.EMPTY));
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
+        node.log.write(OTHER, new Change(1, List.of(new Change.Delete(A, null)), List.of(), ByteString.EMPTY));
         node.time.pass(Duration.ofSeconds(3));
         assertThat(done).isNotDone();
         assertThat(node.log.leader.get(A)).isNull();

@@ -432,8 +432,8 @@ final class FileReplicationTest {
         node.log.otherwise = Fate.ANSWERED;
         node.time.pass(Duration.ofMinutes(1));
 
-        // The path lost its content after the call had begun, so a majority would have had to hold the bytes again.
-        assertThat(unknown.later().join()).isFalse();
+        assertThat(unknown.later().join()).isTrue();
+        assertThat(node.published(A)).isEqualTo(BYTES);
     }
 
     /** This node never publishes a file that its filter excludes, so the call must not wait for the publication. */

@@ -51,6 +51,16 @@ class EarlyFetchTest {
     }
 
     @Test
+    void aPublishedFileIsHeldWithoutAFetch() {
+        node.fetcher.has(A, SMALL);
+        node.manifest.register(PATH, SMALL, A);
+        node.run();
+
+        assertThat(hold(SMALL).state()).isEqualTo(State.HELD);
+        assertThat(node.fetcher.asked).hasSize(1);
+    }
+
+    @Test
     void itIsKeptUntilTheRoundIsOver() throws Exception {
         node.fetcher.has(A, SMALL);
         node.manifest.round(7);
