@@ -412,10 +412,11 @@ public final class Store implements LocalFiles {
     public List<Long> hold(List<FileEntry> files) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
+            // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or later.
+            long before = manifest.round();
             long round = promise(file);
             if (round < 0 && contents.look(file) == Presence.HERE) {
-                // If the file loses its path later, it is kept as if it had been promised in this round.
-                round = manifest.round();
+                round = before;
             }
             // The file may have lost its path between the two checks.
             rounds.add(round < 0 ? promise(file) : round);

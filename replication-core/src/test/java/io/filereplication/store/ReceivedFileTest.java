@@ -5,6 +5,7 @@ import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.put;
 import static io.filereplication.store.StoreFixture.receive;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 
 import io.filereplication.FileEntry;
 import io.filereplication.PrefixDigests;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -174,6 +176,35 @@ final class ReceivedFileTest {
         store.receive(entry).close();
 
         assertThat(StoreFixture.served(store, entry)).isEqualTo(content);
+    }
+
+    /** A holder finds the file at its path. At this moment, the file is deleted and the round ends. */
+    @Test
+    void aPublishedFileIsNotPromisedForARoundInWhichItMayBeCollected() throws Exception {
+        AtomicReference<Store> removesOnce = new AtomicReference<>();
+        Store store = fixture.start(new CountingDisk(disk) {
+            @Override
+            public @Nullable Seen look(String name) throws StorageException {
+                Seen seen = super.look(name);
+                Store removing = removesOnce.getAndSet(null);
+                if (removing != null) {
+                    fixture.manifest.delete(entry.path(), 2);
+                    assertThatNoException().isThrownBy(() -> removing.remove(List.of(entry.path())));
+                    fixture.manifest.round(8);
+                }
+                return seen;
+            }
+        });
+        fixture.manifest.round(7);
+        fixture.pull(store, "a", content, 1);
+        removesOnce.set(store);
+
+        List<Long> rounds = store.hold(List.of(entry));
+        fixture.now = fixture.now.plus(Collector.RESTORABLE.multipliedBy(2));
+        store.collect();
+
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        assertThat(rounds).containsExactly(7L);
     }
 
     /** The disk reports an error although it has renamed the file. */
