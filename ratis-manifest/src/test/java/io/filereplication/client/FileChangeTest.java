@@ -264,7 +264,8 @@ final class FileChangeTest {
     @Test
     void theSameContentAgainIsDoneOnlyWhenAMajorityHoldsIt() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
-        FileEntry first = commit(put(node.files.change(), A, "rows").copies(1)).join().get(0);
+        FileEntry first =
+                commit(put(node.files.change(), A, "rows").copies(1)).join().get(0);
 
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
         node.time.pass(Duration.ofSeconds(3));

@@ -217,8 +217,8 @@ final class Collector {
         List<String> partials = new ArrayList<>();
         for (String name : disk.list(Names.PARTIAL)) {
             // Some files may have become whole since the directory was listed.
-            boolean isWhole = disk.isFree(Names.inPartial(name));
-            if (!isWhole && !receiving.contains(name) && Names.isOwn(Names.PARTIAL, name)) {
+            boolean isGone = disk.isFree(Names.inPartial(name));
+            if (!isGone && !receiving.contains(name) && Names.isOwn(Names.PARTIAL, name)) {
                 partials.add(name);
             }
         }

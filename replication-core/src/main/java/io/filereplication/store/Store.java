@@ -412,7 +412,8 @@ public final class Store implements LocalFiles {
     public List<Long> hold(List<FileEntry> files) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
-            // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or later.
+            // Read first: a file that loses its path after this moment is kept as if it had been promised in this round
+            // or later.
             long before = manifest.round();
             long round = promise(file);
             if (round < 0 && contents.look(file) == Presence.HERE) {

@@ -52,7 +52,7 @@ class PullerLossLessonsTest {
 
     /** Lesson 1: partial bytes of the last process have the right length and the wrong content. */
     @Test
-    void aStagedFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
+    void aPartialFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
         FileEntry entry = FakeManifest.entry(PATH, NEW, A, new Lsn(0, 0));
         node.files.received(entry, new byte[NEW.length]);
         node.fetcher.has(A, NEW);
@@ -85,7 +85,7 @@ class PullerLossLessonsTest {
 
     /** Lesson 3. */
     @Test
-    void resumeHashesAndContinuesTheStagedBytesNeverThePublishedOnes() {
+    void resumeHashesAndContinuesThePartialBytesNeverThePublishedOnes() {
         byte[] before = new byte[3 << 20];
         Arrays.fill(before, (byte) 1);
         byte[] after = before.clone();

@@ -432,7 +432,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void closingLeavesStagedBytesAndDoesNothingAfterwards() {
+    void closingLeavesPartialBytesAndDoesNothingAfterwards() {
         byte[] big = new byte[(2 << 20) + 1];
         node.started();
         node.fetcher.has(A, big);

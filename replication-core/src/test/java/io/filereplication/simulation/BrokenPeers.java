@@ -22,7 +22,7 @@ final class BrokenPeers {
 
     private BrokenPeers() {}
 
-    /** Bytes that failed verification stay staged, and count as the file next time. */
+    /** Bytes that failed verification stay in the partial file, and count as the file next time. */
     static Variant keepsBadBytes() {
         return new Variant() {
             @Override

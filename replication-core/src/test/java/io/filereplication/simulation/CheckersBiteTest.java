@@ -47,7 +47,7 @@ final class CheckersBiteTest {
 
     private static final List<Bug> BUGS = List.of(
             new Bug(
-                    "1: bad bytes stay staged and are the file next time",
+                    "1: bad bytes stay in the partial file and are the file next time",
                     BrokenPeers::keepsBadBytes,
                     "bytes of no registered version",
                     10),

@@ -79,7 +79,7 @@ final class Life {
     private final BandwidthLimits<NodeId> incoming;
     private final BandwidthLimits<NodeId> outgoing;
     private final Meter meter;
-    private final StagedHistory staged;
+    private final PartialHistory partialHistory;
     private final Application application;
     private final ClusterSecrets secrets;
     private int serving;
@@ -111,7 +111,7 @@ final class Life {
         this.incoming = new BandwidthLimits<>(scheduler);
         this.outgoing = new BandwidthLimits<>(scheduler);
         this.meter = new Meter(kernel, config.workers() + 1 + HOLDING);
-        this.staged = new StagedHistory(this);
+        this.partialHistory = new PartialHistory(this);
         this.application = new Application(this);
         this.secrets = world.rotation().of(node.number());
         this.manifest = new SimulatedManifest(world.log(), node.snapshotIndex());
@@ -574,9 +574,9 @@ final class Life {
         return over;
     }
 
-    /** What became of staged bytes. */
-    StagedHistory staged() {
-        return staged;
+    /** What became of partial bytes. */
+    PartialHistory partialHistory() {
+        return partialHistory;
     }
 
     // Operating.

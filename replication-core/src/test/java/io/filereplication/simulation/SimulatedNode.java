@@ -284,7 +284,7 @@ final class SimulatedNode {
         foundBad.remove(path);
         Life running = life();
         if (running != null) {
-            running.staged().nameChanged(path);
+            running.partialHistory().nameChanged(path);
         }
         world.checks().nameChanged(this, path);
     }
@@ -309,7 +309,7 @@ final class SimulatedNode {
     void partialDeleted(String name) {
         Life running = life();
         if (running != null) {
-            running.staged().deleted(name);
+            running.partialHistory().deleted(name);
         }
     }
 
@@ -434,7 +434,7 @@ final class SimulatedNode {
         return wasFull;
     }
 
-    /** How often its disk has failed, which leaves in doubt what is staged. */
+    /** How often its disk has failed, which leaves in doubt the partial files. */
     long storageFaults() {
         return storageFaults;
     }

@@ -59,7 +59,7 @@ final class WatchedFetcher implements Fetcher {
     }
 
     private void resumesWhatIsKept(FetchItem item) {
-        String complaint = life.staged().complaint(item);
+        String complaint = life.partialHistory().complaint(item);
         if (complaint != null) {
             node.world().checks().violated(node, complaint);
         }
@@ -95,7 +95,7 @@ final class WatchedFetcher implements Fetcher {
                 troubleAt.put(peer, kernel.now());
             }
             if (!blamed && !item.cancelled().getAsBoolean()) {
-                life.staged().peerFailed(item);
+                life.partialHistory().peerFailed(item);
             }
         }
     }

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * in between, so that nobody knows what is there; or the bytes were deleted when nobody needed them, because the manifest did not hold the
  * version or it was here.
  */
-final class StagedHistory {
+final class PartialHistory {
     private final Life life;
     private final Map<String, Kept> kept = new HashMap<>();
 
@@ -26,7 +26,7 @@ final class StagedHistory {
         }
     }
 
-    StagedHistory(Life life) {
+    PartialHistory(Life life) {
         this.life = life;
     }
 
