@@ -109,11 +109,13 @@ final class PullQueue {
         return offer;
     }
 
-    /** Adds a pull of a kept file. Such a pull needs no worker, and there is always room for it. */
+    /** Adds a pull of a kept file, or ends the wait of its present pull. Such a pull needs no worker, and there is always room for it. */
     Offer offerKept(FileEntry entry) {
         Offer offer = add(entry, Occasion.REGISTERED, true);
         if (offer == Offer.ADDED) {
             puller.publishQueue.wake();
+        } else {
+            foundKept(entry);
         }
         return offer;
     }
@@ -408,13 +410,10 @@ final class PullQueue {
         return pull;
     }
 
-    /**
-     * The file at the path could not be hashed, so the next try asks the peers. If that fails, the file is read again: the disk may have
-     * recovered, and may have the only good copy.
-     */
+    /** The file at the path could not be hashed. This counts as an attempt, and the next one asks the peers. */
     synchronized void unreadable(Pull pull) {
         retry(pull, "cannot verify the file here");
-        pull.unreadable = true;
+        pull.skipsPath = true;
     }
 
     // Retries.
@@ -425,7 +424,7 @@ final class PullQueue {
             return;
         }
         markMissing(pull);
-        pull.unreadable = false;
+        pull.skipsPath = false;
         pull.attempts++;
         pull.uncounted = 0;
         int late = pull.attempts - config.attempts();
@@ -444,7 +443,7 @@ final class PullQueue {
     /** Retries soon. This does not count as an attempt. */
     synchronized void retrySoon(Pull pull, String reason) {
         if (!pull.hasEnded()) {
-            pull.unreadable = false;
+            pull.skipsPath = false;
             awaitRetry(pull, shortPause(pull.uncounted++), reason);
         }
     }

@@ -52,7 +52,7 @@ class PullerLossLessonsTest {
 
     /** Lesson 1: partial bytes of the last process have the right length and the wrong content. */
     @Test
-    void aStagedFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
+    void aPartialFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
         FileEntry entry = FakeManifest.entry(PATH, NEW, A, new Lsn(0, 0));
         node.files.received(entry, new byte[NEW.length]);
         node.fetcher.has(A, NEW);
@@ -85,7 +85,7 @@ class PullerLossLessonsTest {
 
     /** Lesson 3. */
     @Test
-    void resumeHashesAndContinuesTheStagedBytesNeverThePublishedOnes() {
+    void resumeHashesAndContinuesThePartialBytesNeverThePublishedOnes() {
         byte[] before = new byte[3 << 20];
         Arrays.fill(before, (byte) 1);
         byte[] after = before.clone();
@@ -589,6 +589,40 @@ class PullerLossLessonsTest {
         node.fetcher.has(A, NEW);
         node.fetcher.heal(A);
         node.advance(Duration.ofMinutes(2));
+        node.assertHere(entry);
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
+    /** No member has the file, and an operator puts it again. The log has nothing new, so the put itself tells the puller. */
+    @Test
+    void anUnavailableFileThatIsPutAgainIsPublishedAtOnce() {
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        node.started();
+        node.advance(Duration.ofHours(1));
+        assertThat(node.count("unavailable")).isEqualTo(1);
+
+        node.files.put(PATH, NEW);
+        node.puller.enqueue(entry);
+        node.run();
+
+        node.assertHere(entry);
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
+    /** The only copy is damaged, and an operator copies the file from a backup to its path. */
+    @Test
+    void aGoodCopyInPlaceOfADamagedOneIsFoundByTheNextTry() {
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        node.files.write(PATH, new byte[NEW.length]);
+        node.started();
+        node.advance(Duration.ofHours(1));
+        assertThat(node.count("unavailable")).isEqualTo(1);
+        assertThat(node.files.verified).containsExactly(entry.version());
+
+        node.files.write(PATH, NEW);
+        node.puller.runCatchUp();
+        node.run();
+
         node.assertHere(entry);
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
