@@ -23,7 +23,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         FetchItem item = item(peer.hold("a/b.parquet", 5, content), content, 0);
 
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(bytes));
-        assertThat(staged(item)).isEqualTo(content);
+        assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(peer.server().stats().bytes()).isEqualTo(bytes);
     }
 
@@ -44,7 +44,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         FetchItem item = item(peer.hold("f", 5, content), content, 3 * MIB);
 
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(8 * MIB + 3));
-        assertThat(staged(item)).isEqualTo(content);
+        assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(peer.server().stats().bytes()).isEqualTo(8 * MIB + 3);
     }
 
@@ -64,7 +64,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
     }
 
     @Test
-    void refusesAStagedFileThatEndsWithinAChunk() throws InterruptedException {
+    void refusesAPartialFileThatEndsWithinAChunk() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
 
@@ -86,7 +86,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
 
         for (int i = 0; i < items.size(); i++) {
             assertThat(outcomes.get(i)).isEqualTo(new FetchOutcome.Received(contents.get(i).length));
-            assertThat(staged(items.get(i))).isEqualTo(contents.get(i));
+            assertThat(partialBytes(items.get(i))).isEqualTo(contents.get(i));
         }
         assertThat(network.sentRequests()).as("a hello and one request").isEqualTo(2);
     }
@@ -123,7 +123,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertFailed(outcomes.get(4), FetchException.Kind.CHECKSUM_MISMATCH, 0);
         assertThat(outcomes.get(5)).isInstanceOf(FetchOutcome.NotStored.class);
         assertThat(outcomes.get(6)).isEqualTo(new FetchOutcome.Received(5_000));
-        assertThat(staged(items.get(4))).as("stored bytes of the corrupt file").isEmpty();
+        assertThat(partialBytes(items.get(4))).as("stored bytes of the corrupt file").isEmpty();
     }
 
     /** Lesson 1: bytes that fail verification are never stored. */
@@ -137,7 +137,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         FetchItem item = item(entry, content, 0);
 
         assertFailed(fetch(item), FetchException.Kind.CHECKSUM_MISMATCH, 3 * MIB);
-        assertThat(staged(item)).isEqualTo(Arrays.copyOf(content, 3 * MIB));
+        assertThat(partialBytes(item)).isEqualTo(Arrays.copyOf(content, 3 * MIB));
         assertThat(health.hasBadCopy(PEER, entry.path())).isTrue();
     }
 

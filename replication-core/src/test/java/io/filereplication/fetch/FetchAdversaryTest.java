@@ -34,7 +34,7 @@ class FetchAdversaryTest extends AttackFixture {
         network.onAnswer(packets -> packets.size() < 2 ? packets : attack.apply(new ArrayList<>(packets)));
         FetchItem item = item(entry, content, 0);
         assertFailed(fetch(item), reason, received);
-        assertThat(staged(item)).hasSize(received).isEqualTo(Arrays.copyOf(content, received));
+        assertThat(partialBytes(item)).hasSize(received).isEqualTo(Arrays.copyOf(content, received));
         assertThat(network.unread()).as("packets that were not released").isZero();
         assertThat(fetcher.rejections()).isEqualTo(oneMore(counted, kind));
         assertThat(network.rejected()).as("closed connections").isEqualTo(rejected + (kind == null ? 0 : 1));
@@ -72,7 +72,7 @@ class FetchAdversaryTest extends AttackFixture {
                 packets.size() < 2 ? packets : flip(packets.size() - 1, fromEnd).apply(packets));
         FetchItem item = item(entry, content, 0);
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(3 * MIB));
-        assertThat(staged(item)).isEqualTo(content);
+        assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(fetcher.rejections().values()).as("the trailer is not read").containsOnly(0L);
         assertHonestFetchSucceedsAndAllIsAsIn(state);
     }
@@ -215,7 +215,7 @@ class FetchAdversaryTest extends AttackFixture {
             if (at >= trailer) {
                 assertThat(outcome).isEqualTo(new FetchOutcome.Received(content.length));
             } else {
-                assertThat(staged(item)).as("bit %s", bit).isEmpty();
+                assertThat(partialBytes(item)).as("bit %s", bit).isEmpty();
                 assertThat(outcome).as("bit %s", bit).isInstanceOfSatisfying(FetchOutcome.Failed.class, failed -> {
                     if (isData) {
                         assertThat(failed.reason())
@@ -350,7 +350,7 @@ class FetchAdversaryTest extends AttackFixture {
         network.onAnswer(packets -> packets.size() < 2 ? packets : refusal());
         FetchItem item = item(entry, content, 0);
         assertFailed(fetch(item), FetchException.Kind.AUTHENTICATION, 0);
-        assertThat(staged(item)).isEmpty();
+        assertThat(partialBytes(item)).isEmpty();
         assertThat(peer.server().stats().hellos()).as("two more hellos at most").isEqualTo(hellos + 3);
         assertThat(fetcher.rejections().values())
                 .as("a restarted peer sends the same refusal")

@@ -56,16 +56,16 @@ abstract class FetchFixture {
         assertThat(scheduler.pending()).as("tasks that were not cancelled").isZero();
     }
 
-    static FetchItem item(FileEntry entry, byte[] content, int staged) {
+    static FetchItem item(FileEntry entry, byte[] content, int here) {
         return new FetchItem(
-                entry, new MemoryPartialFile(entry, content, staged), SampleFiles.hasher(content, staged), () -> false);
+                entry, new MemoryPartialFile(entry, content, here), SampleFiles.hasher(content, here), () -> false);
     }
 
     FetchOutcome fetch(FetchItem item) throws InterruptedException {
         return fetcher.fetch(PEER, List.of(item)).get(0);
     }
 
-    static byte[] staged(FetchItem item) {
+    static byte[] partialBytes(FetchItem item) {
         return ((MemoryPartialFile) item.destination()).content();
     }
 

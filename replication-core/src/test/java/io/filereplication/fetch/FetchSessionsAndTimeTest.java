@@ -67,7 +67,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         assertThat(outcome.receivedBytes()).isGreaterThanOrEqualTo(8 * MIB);
         FetchItem rest = new FetchItem(entry, item.destination(), item.hasher(), () -> false);
         assertThat(fetch(rest)).isEqualTo(new FetchOutcome.Received(30L * MIB - outcome.receivedBytes()));
-        assertThat(staged(rest)).isEqualTo(content);
+        assertThat(partialBytes(rest)).isEqualTo(content);
     }
 
     @Test
@@ -324,7 +324,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
                 for (int round = 0; round < 10; round++) {
                     FetchItem item = item(entry, content, 0);
                     if (!fetch(item).equals(new FetchOutcome.Received(2 * MIB))
-                            || !Arrays.equals(staged(item), content)) {
+                            || !Arrays.equals(partialBytes(item), content)) {
                         return false;
                     }
                 }

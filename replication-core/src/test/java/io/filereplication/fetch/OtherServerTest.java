@@ -47,7 +47,7 @@ class OtherServerTest extends AttackFixture {
         sent[0] = SampleFiles.content(9, 100);
         FetchItem item = item(wanted, right, 0);
         assertFailed(fetch(item), FetchException.Kind.CHECKSUM_MISMATCH, 0);
-        assertThat(staged(item)).isEmpty();
+        assertThat(partialBytes(item)).isEmpty();
         assertThat(health.hasBadCopy(PEER, wanted.path())).isTrue();
         assertThat(fetcher.rejections().values())
                 .as("the messages are authentic")

@@ -54,7 +54,7 @@ class SnapshotPeersTest extends FetchFixture {
 
             FetchItem item = item(file, content, MIB);
             assertThat(fetching.fetch(PEER, List.of(item))).containsExactly(new FetchOutcome.Received(2 * MIB + 5));
-            assertThat(staged(item)).isEqualTo(content);
+            assertThat(partialBytes(item)).isEqualTo(content);
         }
     }
 
