@@ -102,7 +102,7 @@ public final class FileReplicationNode implements AutoCloseable {
      *
      * <p>The first start with a list of members asks the others first, after this method has returned. If one of them already has
      * the group without this node, then this node takes part in nothing, and {@link #refusal} says why. Members that do not answer
-     * delay the decision by 30 s.
+     * delay the decision by 30 s. If a member has the group with this node, but no leader, the decision waits for a leader.
      *
      * @throws IllegalStateException after {@link #close()}, or after a failed start
      */

@@ -70,12 +70,12 @@ final class FirstAnswers {
         }
     }
 
-    /** The members without which there is no decision. */
-    Set<NodeId> awaited() {
+    /** The members that are silent, or have another list. */
+    private Set<NodeId> awaited() {
         return others.stream()
                 .filter(member -> {
                     MemberLog said = answers.get(member);
-                    return said == null || said.isBegun() || hasOtherList(said);
+                    return said == null || hasOtherList(said);
                 })
                 .collect(Collectors.toCollection(TreeSet::new));
     }
@@ -94,27 +94,30 @@ final class FirstAnswers {
         if (without != null) {
             return new Decision(Kind.ABSENT, notAMember(without));
         }
+        MemberLog begun = find(said -> true);
+        if (begun != null) {
+            // Waits without a limit. Ratis 3.3.0 counts no vote of an empty log for a candidate with committed entries.
+            // So this node
+            // cannot help that member to lead. It could only begin a second history, together with other empty nodes.
+            return new Decision(Kind.WAIT, mayHaveLostItsLog(begun));
+        }
         Set<NodeId> awaited = awaited();
         if (awaited.isEmpty()) {
             return new Decision(Kind.TAKE_PART, "");
         }
-        if (!joins && isLate && mayGoOnWithout(awaited)) {
+        List<NodeId> different = awaited.stream().filter(answers::containsKey).toList();
+        if (!different.isEmpty()) {
             return new Decision(
-                    Kind.TAKE_PART,
-                    "no answer from " + Histories.names(awaited)
-                            + ", or no leader there: the group goes on with the others");
+                    Kind.WAIT,
+                    "waits, because " + Histories.names(different) + (different.size() == 1 ? " lists" : " list")
+                            + " other members (node.peers)");
         }
-        return new Decision(Kind.WAIT, reasonToWait(awaited));
-    }
-
-    /**
-     * The listed members can begin without silent ones, because a majority of them must vote. But if one of them has the group, and this
-     * node has lost its log, then a silent member may have log entries that nobody else has.
-     */
-    private boolean mayGoOnWithout(Set<NodeId> awaited) {
-        boolean isLost = find(said -> true) != null;
-        boolean isSomebodySilent = !answers.keySet().containsAll(awaited);
-        return !(isLost && isSomebodySilent) && answers.values().stream().noneMatch(this::hasOtherList);
+        // The listed members can begin without silent ones, because a majority of them must vote.
+        return !joins && isLate
+                ? new Decision(
+                        Kind.TAKE_PART,
+                        "no answer from " + Histories.names(awaited) + ": the group goes on with the others")
+                : new Decision(Kind.WAIT, "waits for the answer of " + Histories.names(awaited));
     }
 
     /** Returns the answer of a member that has the group, or null. */
@@ -130,7 +133,7 @@ final class FirstAnswers {
      * only by a node that has no other way into the group.
      */
     private boolean mayHaveWritten(MemberLog said) {
-        return said.hasAsker() || (said.history() == null ? joins : !said.hasLeader());
+        return said.hasAsker() || !said.hasLeader() || (joins && said.history() == null);
     }
 
     private boolean isIn(MemberLog said) {
@@ -139,25 +142,17 @@ final class FirstAnswers {
 
     /** Returns true if the member is about to begin a group without this node. A node that joins has no list. */
     private boolean hasOtherList(MemberLog said) {
-        return !said.isBegun() && !said.members().isEmpty() && !isIn(said);
+        return !said.members().isEmpty() && !isIn(said);
     }
 
-    private String reasonToWait(Set<NodeId> awaited) {
-        List<NodeId> silent =
-                awaited.stream().filter(member -> !answers.containsKey(member)).toList();
-        if (find(said -> true) != null) {
-            return joins || silent.isEmpty()
-                    ? "waits until the group has a leader, because the log of this node may be lost"
-                    : "waits for " + Histories.names(silent)
-                            + ". The log of this node may be lost, and nobody else may have the last"
-                            + " entries. Take members that are lost for good off this node's list (node.peers)";
-        }
-        List<NodeId> different =
-                awaited.stream().filter(member -> !silent.contains(member)).toList();
-        return different.isEmpty()
-                ? "waits for the answer of " + Histories.names(awaited)
-                : "waits, because " + Histories.names(different) + (different.size() == 1 ? " lists" : " list")
-                        + " other members (node.peers)";
+    private String mayHaveLostItsLog(MemberLog said) {
+        return said.hasLeader()
+                ? "waits, because " + said.id()
+                        + " has an older build, and cannot tell if this node has lost its log. Upgrade " + said.id()
+                        + ", or start this node without --join if it is new"
+                : "waits until the group of " + said.id()
+                        + " has a leader, because the log of this node may be lost. Start the"
+                        + " members that are down";
     }
 
     private String notAMember(MemberLog said) {

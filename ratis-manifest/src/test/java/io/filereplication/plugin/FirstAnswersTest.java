@@ -119,6 +119,27 @@ final class FirstAnswersTest {
         }
     }
 
+    /** Ratis counts no vote of an empty log for a candidate with committed entries. So two empty nodes would elect one of themselves. */
+    @Test
+    void nodesWithEmptyLogsNeverBeginBesideAMemberThatHasTheGroupAndNoLeader() {
+        for (Course course : all()) {
+            if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
+                    && !course.has(Said.BEGUN_WITH_NEW_MEMBER)) {
+                assertThat(course.decide(false)).as("%s", course).isNotEqualTo(Kind.TAKE_PART);
+            }
+        }
+    }
+
+    @Test
+    void anOlderBuildWithoutALeaderIsAwaitedToo() {
+        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+        Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
+        answers.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, null, "", members, false, false));
+        answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
+
+        assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAIT);
+    }
+
     /** Three new nodes, in any order of their starts, and however long the last one takes. */
     @Test
     void newNodesBeginAsSoonAsAllHaveAnswered() {
