@@ -217,6 +217,11 @@ final class Histories {
         return Optional.of(member + " belongs to another history of the group than " + self);
     }
 
+    /** Returns true if this node's log has a history. */
+    boolean hasOwn() {
+        return ownHistory.get() != null;
+    }
+
     private @Nullable String own() {
         UUID history = ownHistory.get();
         return history == null ? null : history.toString();

@@ -196,7 +196,14 @@ final class HistoryGuard extends ServerTransportFilter implements ServerIntercep
         }
         Histories.Sender sender =
                 senders.computeIfAbsent(new GroupMember(group, from), unused -> new Histories.Sender());
-        return histories.refusal(sender, from, address(message, request.getRequestorId()), isAdding(message));
+        CompletableFuture<Optional<String>> refusal =
+                histories.refusal(sender, from, address(message, request.getRequestorId()), isAdding(message));
+        if (message instanceof RequestVoteRequestProto vote && !vote.hasCandidateLastEntry() && histories.hasOwn()) {
+            // Such a candidate gets no vote. But Ratis would take a node that waits to be added for a removed one, and
+            // close it.
+            return refusal.thenApply(reason -> reason.or(() -> Optional.of(from + " has an empty log")));
+        }
+        return refusal;
     }
 
     /** Returns true for entries and snapshots from a leader whose configuration does not have this node yet. */
