@@ -30,7 +30,9 @@ final class Entrance {
     private final GroupParts parts;
     /** Null if no other members are listed, as for a node that joins, and for a listener. */
     private final @Nullable FirstStart firstStart;
-    /** Null unless the node asks the members of a group to add it. */
+    /** True if the node starts without first members. */
+    private final boolean isOutside;
+    /** Null unless the node may ask the members of a group to add it. */
     private final @Nullable Joining joining;
 
     /**
@@ -50,7 +52,7 @@ final class Entrance {
             Path marker) {
         this.parts = parts;
         parts.admitTo(new AdmittingGroup());
-        boolean isOutside = listed.getPeers().isEmpty();
+        isOutside = listed.getPeers().isEmpty();
         // A listener has no vote, so it cannot begin a group. It must be listed before the group has it.
         RaftPeer inList = listed.getPeer(self.getId());
         boolean isListener = inList != null && inList.getStartupRole() == RaftPeerRole.LISTENER;
@@ -59,7 +61,7 @@ final class Entrance {
             // This includes a founder that lists only itself: its group may have grown before it lost its log.
             parts.histories().onlyAddedWhile(() -> FirstStart.hasEmptyLog(parts.division()));
         }
-        List<NodeId> asked = joins && isOutside ? others(self, known) : List.of();
+        List<NodeId> asked = joins ? others(self, known) : List.of();
         firstStart = first.isEmpty() || isListener ? null : firstStart(self, first, joins, patience);
         joining = asked.isEmpty() ? null : joining(self, asked, marker);
     }
@@ -109,8 +111,10 @@ final class Entrance {
         if (firstStart != null) {
             firstStart.begin(server.getDivision(group));
         }
-        if (joining != null) {
-            joining.begin(FirstStart.hasEmptyLog(server.getDivision(group)));
+        boolean isNew = FirstStart.hasEmptyLog(server.getDivision(group));
+        // A node gets the log before it becomes a member. After a restart in between, it may have a list again.
+        if (joining != null && (isOutside || !isNew)) {
+            joining.begin(isNew);
         }
     }
 

@@ -62,15 +62,21 @@ class FirstStartNodeTest {
     }
 
     private FileReplicationNode start(int number, List<RaftPeer> listed, Duration patience) throws IOException {
-        FileReplicationNode node = FileReplicationNode.newBuilder()
+        return start(settings(number, listed).setPatience(patience));
+    }
+
+    private FileReplicationNode.Builder settings(int number, List<RaftPeer> listed) {
+        return FileReplicationNode.newBuilder()
                 .setPeer(listed.get(number - 1))
                 .setGroup(RaftGroup.valueOf(group, listed))
                 .setStorageRoot(directory.resolve(number + "/files"))
                 .setRaftDirectory(directory.resolve(number + "/raft"))
                 .setSecrets(ClusterSecrets.of("test", SECRET))
-                .setProperties(properties)
-                .setPatience(patience)
-                .build();
+                .setProperties(properties);
+    }
+
+    private FileReplicationNode start(FileReplicationNode.Builder settings) throws IOException {
+        FileReplicationNode node = settings.build();
         started.add(node);
         node.start();
         return node;
@@ -139,6 +145,8 @@ class FirstStartNodeTest {
         put(first, "old");
         FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
         awaitRefusal(second, "member add");
+        // From its second term on, Ratis would answer that the candidate must close itself.
+        awaitRefusedVote(second, peers.get(0), "n2 has an empty log");
 
         assertThat(first.group().changeMembers().add(peers.get(1), LIMIT))
                 .containsExactlyElementsOf(peers.subList(0, 2));
@@ -149,6 +157,29 @@ class FirstStartNodeTest {
         assertThat(second.group().raftProblem()).isEmpty();
         assertThat(second.group().changeMembers().remove(peers.get(0).getId(), LIMIT))
                 .containsExactly(peers.get(1));
+    }
+
+    /** A leader sends its log before it makes a node a member. The node stops in between, and starts with its whole list again. */
+    @Test
+    void aNodeThatIsRestartedWhileItJoinsAsksAgain() throws Exception {
+        try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
+            put(alone, "old");
+        }
+        Path log = Path.of("raft", group.getUuid().toString(), "current");
+        Path copy = Files.createDirectories(directory.resolve("2").resolve(log));
+        try (Stream<Path> files = Files.list(directory.resolve("1").resolve(log))) {
+            for (Path file : files.toList()) {
+                Files.copy(file, copy.resolve(file.getFileName()));
+            }
+        }
+        Path marker = Files.createFile(directory.resolve("2/raft/joining"));
+        FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
+
+        start(settings(2, peers.subList(0, 2)).setJoining(true));
+
+        await().atMost(LIMIT).until(() -> !Files.exists(marker));
+        assertThat(first.server().getDivision(group).getRaftConf().getCurrentPeers())
+                .containsExactlyInAnyOrderElementsOf(peers.subList(0, 2));
     }
 
     private void setMembers(List<RaftPeer> voters, List<RaftPeer> listeners) throws Exception {
@@ -250,12 +281,13 @@ class FirstStartNodeTest {
     void aFounderThatLostItsRaftDirectoryDoesNotVoteInItsOldGroup() throws Exception {
         FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
         put(first, "old");
+        // No further elections: the founder would elect itself, and begin another history.
+        RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(5, TimeUnit.MINUTES));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(10, TimeUnit.MINUTES));
         FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
         first.group().changeMembers().add(peers.get(1), LIMIT);
         first.close();
         loseRaftDirectory(1);
-        RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(5, TimeUnit.MINUTES));
-        RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(10, TimeUnit.MINUTES));
 
         start(1, peers.subList(0, 1), LIMIT);
 
