@@ -191,9 +191,12 @@ class PodsIT {
             return !members.contains("files-1") && members.stream().anyMatch(id -> id.matches("files-1-[a-z0-9]{5}"));
         });
         awaitReady(commands, "files-0", "files-1", "files-2");
+        Path files = commands.directory("files-1").resolve("files/node");
+        assertThat(files.resolve("a")).hasContent("text");
+        // A ready node may still lack a file that was put a moment ago.
         for (String path : paths) {
-            assertThat(commands.directory("files-1").resolve("files/node").resolve(path))
-                    .hasContent("text");
+            commands.await("files-1 has " + path, () -> Files.exists(files.resolve(path)));
+            assertThat(files.resolve(path)).hasContent("text");
         }
 
         // The new id is kept.
@@ -216,6 +219,9 @@ class PodsIT {
         Path right = Files.copy(home.resolve("secret"), own.resolve("new"), StandardCopyOption.COPY_ATTRIBUTES);
         Files.move(right, own.resolve("secret"), StandardCopyOption.REPLACE_EXISTING);
         awaitReady(commands, "files-3");
-        assertThat(members(commands, "files-0")).hasSize(4).contains("files-3");
+        // A majority without files-0 may have added it.
+        commands.await(
+                "files-0 knows files-3", () -> members(commands, "files-0").contains("files-3"));
+        assertThat(members(commands, "files-0")).hasSize(4);
     }
 }

@@ -225,11 +225,12 @@ final class FirstStart {
     private void refuse(@Nullable Refusal reason) {
         Optional<Refusal> next = Optional.ofNullable(reason);
         if (!refusal.equals(next)) {
-            refusal = next;
             if (reason != null && !joins) {
                 log.warn(LOG, "first start: {}", reason.sentence());
             }
             refused.accept(next.map(Refusal::sentence));
+            // Last, so that the status agrees as soon as a program sees the refusal.
+            refusal = next;
         }
     }
 }

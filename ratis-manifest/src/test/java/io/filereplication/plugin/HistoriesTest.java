@@ -130,7 +130,7 @@ final class HistoriesTest {
         histories.openAfter(decision, () -> false);
         CompletableFuture<Optional<String>> early = histories.refusal(connection, OTHER, null, true);
         decision.complete(Optional.of("lost"));
-        assertThat(early.join()).isPresent();
+        assertThat(early).isCompletedWithValue(Optional.of("lost"));
     }
 
     /** The member was emptied and has joined again, without a new process. */
