@@ -360,7 +360,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         key);
             }
             RaftProperties ofServer = new RaftProperties(same);
-            NodeChecks.portsDiffer(ofServer, installedIn);
             TlsFiles.check(installedIn, line -> LOG.warn("{}: {}", self, line));
             ReplicationSettings numbers =
                     new ReplicationSettings(self, ofServer, line -> LOG.info("{}: {}", self, line));
