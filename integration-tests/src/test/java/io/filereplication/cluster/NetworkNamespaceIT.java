@@ -108,7 +108,7 @@ class NetworkNamespaceIT {
         } finally {
             second.getOutputStream().close();
             if (!second.waitFor(20, TimeUnit.SECONDS)) {
-                second.destroyForcibly();
+                second.destroyForcibly().waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS);
             }
         }
     }

@@ -295,6 +295,9 @@ public final class Commands implements AutoCloseable {
         for (Map.Entry<String, Process> node : nodes.entrySet()) {
             awaitEnd(node.getValue(), node.getKey());
         }
+        for (Process command : begun) {
+            awaitEnd(command, "a command");
+        }
     }
 
     /** Output and exit code of a command. */

@@ -16,11 +16,10 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 
 /**
  * Runs shell blocks of a document as one script, in a temporary directory and with free ports. The script ends at the first command
- * that fails. The command {@code fr} is in the path, and uses a {@link CommandServer}. {@link #close} kills the processes whose ids are in files named {@code pid}.
+ * that fails. The command {@code fr} is in the path, and uses a {@link CommandServer}. Nodes that the script has started end with the script.
  */
 final class ShellScript implements AutoCloseable {
     /** A port in the documents, such as 6203: 6, number of the node, 0, number of the port. */
@@ -36,7 +35,10 @@ final class ShellScript implements AutoCloseable {
     private final Path programs;
 
     private final Map<String, String> ports = new HashMap<>();
-    private final StringBuilder script = new StringBuilder("set -euo pipefail\n");
+    private final StringBuilder script = new StringBuilder("""
+            set -euo pipefail
+            trap 'kill -9 $(jobs -pr) 2> /dev/null || true; wait' EXIT
+            """);
 
     /** Replaces the directory {@code documented} in all commands with a directory below {@code home}. */
     ShellScript(Path home, String documented) {
@@ -85,7 +87,10 @@ final class ShellScript implements AutoCloseable {
         builder.environment().merge("PATH", programs + ":" + install(), (path, ours) -> ours + ":" + path);
         Process process = builder.start();
         boolean ended = process.waitFor(PATIENCE_MINUTES, TimeUnit.MINUTES);
-        process.destroyForcibly();
+        if (!ended) {
+            process.descendants().forEach(ProcessHandle::destroyForcibly);
+            process.destroyForcibly();
+        }
 
         String output = Files.readString(said);
         assertThat(ended).as(output).isTrue();
@@ -107,12 +112,5 @@ final class ShellScript implements AutoCloseable {
     @Override
     public void close() throws IOException {
         CommandServer.endAll(programs);
-        try (Stream<Path> files = Files.walk(home)) {
-            for (Path file :
-                    files.filter(f -> f.getFileName().toString().equals("pid")).toList()) {
-                ProcessHandle.of(Long.parseLong(Files.readString(file).strip()))
-                        .ifPresent(ProcessHandle::destroyForcibly);
-            }
-        }
     }
 }
