@@ -2,7 +2,6 @@ package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.pull.PullNumber;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Map;
@@ -43,13 +42,12 @@ class JoinIT {
         }
         for (int i = 1; i <= 3; i++) {
             cluster.awaitCaughtUp(i);
-            cluster.snapshot(i);
+            cluster.purge(i);
         }
         int joined = cluster.join();
 
         cluster.assertConverged(expected);
         assertThat(cluster.installedSnapshot(joined)).isPositive();
-        assertThat(cluster.node(joined).group().pullStats().get(PullNumber.PULLED))
-                .isEqualTo(expected.size());
+        cluster.awaitPulled(joined, expected.size());
     }
 }

@@ -77,7 +77,7 @@ class ReplicationIT {
         cluster.start(3);
 
         cluster.assertConverged(expected);
-        assertThat(cluster.node(3).group().pullStats().get(PullNumber.PULLED)).isEqualTo(1);
+        cluster.awaitPulled(3, 1);
     }
 
     @Test
@@ -113,8 +113,8 @@ class ReplicationIT {
             // Fills several log segments, so that Ratis can purge some.
             put(2, "many/" + i, i);
         }
-        cluster.snapshot(1);
-        cluster.snapshot(2);
+        cluster.purge(1);
+        cluster.purge(2);
 
         cluster.start(3);
 

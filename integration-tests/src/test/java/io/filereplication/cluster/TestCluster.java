@@ -1,5 +1,7 @@
 package io.filereplication.cluster;
 
+import io.filereplication.pull.PullNumber;
+import org.apache.ratis.server.raftlog.RaftLog;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -203,7 +205,16 @@ final class TestCluster implements AutoCloseable {
         }
     }
 
-    /** Makes node {@code number} write a snapshot and purge its log. Returns the log index of the snapshot. */
+    /** Makes node {@code number} replace the beginning of its log with a snapshot. The log must have several segments. */
+    void purge(int number) throws IOException {
+        // A request for a snapshot gives way to log entries that are not applied yet.
+        assertThat(node(number).files().awaitCurrent()).succeedsWithin(PATIENCE);
+        snapshot(number);
+        RaftLog log = node(number).server().getDivision(group.getGroupId()).getRaftLog();
+        await("node " + number + " purges its log").atMost(PATIENCE).until(() -> log.getStartIndex() != 0);
+    }
+
+    /** Makes node {@code number} write a snapshot. Returns the log index of the snapshot. */
     long snapshot(int number) throws IOException {
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(group)
@@ -228,6 +239,14 @@ final class TestCluster implements AutoCloseable {
                 .until(() -> node(number).group().fullyCaughtUp());
     }
 
+    /** Waits until node {@code number} has pulled exactly so many files. The node counts a file after it has published it. */
+    void awaitPulled(int number, long files) {
+        await("the pulls of node " + number)
+                .atMost(PATIENCE)
+                .untilAsserted(() -> assertThat(node(number).group().pullStats().get(PullNumber.PULLED))
+                        .isEqualTo(files));
+    }
+
     /**
      * Waits until all running nodes have the same manifest, exactly these files on disk, the right bytes, and no partial files.
      */
@@ -242,10 +261,9 @@ final class TestCluster implements AutoCloseable {
                             assertThat(manifest(number)).isEqualTo(digests);
                             assertThat(filesOnDisk(number)).isEqualTo(contents);
                             assertThat(node(number).group().fullyCaughtUp()).isTrue();
+                            assertThat(children(storageRoot(number).resolve(".filereplication/partial")))
+                                    .isEmpty();
                         }));
-        running.keySet()
-                .forEach(number -> assertThat(children(storageRoot(number).resolve(".filereplication/partial")))
-                        .isEmpty());
     }
 
     private static Map<String, String> digests(Map<String, byte[]> expected) {

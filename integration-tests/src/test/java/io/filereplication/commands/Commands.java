@@ -1,5 +1,6 @@
 package io.filereplication.commands;
 
+import java.util.UUID;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.CommandServer;
@@ -29,6 +30,9 @@ import org.awaitility.core.ConditionTimeoutException;
  * {@link CommandServer}, except those that {@link #command} describes. {@link #close} ends all nodes. Every wait has a timeout.
  */
 public final class Commands implements AutoCloseable {
+    /** The default group, {@code files}. */
+    static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
+
     /** Longest wait for a state of the cluster. It covers an election on a busy machine with two processors. */
     private static final Duration PATIENCE = Duration.ofMinutes(5);
 
@@ -106,6 +110,16 @@ public final class Commands implements AutoCloseable {
     /** The published file {@code path} on node {@code id}. */
     public Path published(String id, String path) {
         return directory(id).resolve("files").resolve(path);
+    }
+
+    /**
+     * The names in the directory {@code sm} or {@code current} of the Raft storage of node {@code id}. Unlike {@link Files#walk}, this
+     * does not fail if the node deletes a file meanwhile.
+     */
+    List<String> inRaftStorage(String id, String directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory(id).resolve("raft/" + GROUP + "/" + directory))) {
+            return files.map(file -> file.getFileName().toString()).toList();
+        }
     }
 
     /** Creates a source file with this text. */
@@ -240,7 +254,10 @@ public final class Commands implements AutoCloseable {
         return new Result(command, process.exitValue(), Files.readString(out), Files.readString(err));
     }
 
-    /** Waits until {@code status --check} on this node succeeds for all members. */
+    /**
+     * Waits until {@code status --check} on this node succeeds. All members have then applied what was committed before, but may still pull
+     * its files.
+     */
     public void awaitWell(String id) {
         Awaitility.await(id + " is well")
                 .atMost(PATIENCE)

@@ -59,7 +59,7 @@ class LogStartsAgainIT {
                 commands.awaitText(id, "late.txt", "NEW");
                 assertThat(commands.published(id, "unregistered.txt")).hasContent("KEPT");
             }
-            List<Value> members = commands.on("n1", "stat", "late.txt", "--json")
+            List<Value> members = commands.on("n1", "stat", "late.txt", "--json", "--timeout", "60s")
                     .succeeds()
                     .json()
                     .get(0)

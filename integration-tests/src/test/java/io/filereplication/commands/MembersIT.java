@@ -83,18 +83,20 @@ class MembersIT {
         String address = commands.peer("alone").substring("alone=".length());
 
         refused(
+                "1s",
                 1,
                 "n3=" + silent + ":1",
                 "n3 does not answer at " + silent,
                 "Connection refused",
                 "Nothing was changed");
-        refused(2, "n3=" + address, "is alone, not n3");
-        refused(1, "alone=" + address, "alone at", "has a group of its own");
-        refused(2, "n1=" + address, "n1 is already a member", "node.peers");
+        refused("60s", 2, "n3=" + address, "is alone, not n3");
+        refused("60s", 1, "alone=" + address, "alone at", "has a group of its own");
+        refused("60s", 2, "n1=" + address, "n1 is already a member", "node.peers");
     }
 
-    private static void refused(int code, String member, String... sentence) throws Exception {
-        Commands.Result result = commands.on("n1", "member", "add", member, "--wait", "1s");
+    /** Only a silent member takes the whole {@code wait}. */
+    private static void refused(String wait, int code, String member, String... sentence) throws Exception {
+        Commands.Result result = commands.on("n1", "member", "add", member, "--wait", wait);
         assertThat(result.code()).isEqualTo(code);
         assertThat(result.err()).contains(sentence);
     }

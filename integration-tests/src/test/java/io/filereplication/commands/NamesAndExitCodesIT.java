@@ -8,8 +8,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
@@ -34,7 +34,7 @@ class NamesAndExitCodesIT {
 
     private static Commands commands;
     private static Path file;
-    private static CompletableFuture<Result> putWithoutLeader;
+    private static Future<Result> putWithoutLeader;
 
     @BeforeAll
     static void start() throws Exception {
@@ -68,14 +68,11 @@ class NamesAndExitCodesIT {
         return commands.on(id, "ls").code() == 0;
     }
 
-    private static CompletableFuture<Result> inBackground(String id, String... arguments) {
-        return CompletableFuture.supplyAsync(() -> {
-            try {
-                return commands.on(id, arguments);
-            } catch (Exception e) {
-                throw new CompletionException(e);
-            }
-        });
+    /** Each command gets a thread, because the common pool may have fewer threads than a test has commands. */
+    private static Future<Result> inBackground(String id, String... arguments) {
+        FutureTask<Result> command = new FutureTask<>(() -> commands.on(id, arguments));
+        new Thread(command, "command").start();
+        return command;
     }
 
     /** Runs a command for n1 without a locale, like cron. */
@@ -185,16 +182,16 @@ class NamesAndExitCodesIT {
         String id = "killed";
         Process node = startWithoutLeader(id);
         commands.await("the node takes commands", () -> isUp(id));
-        List<CompletableFuture<Result>> changes = List.of(
+        List<Future<Result>> changes = List.of(
                 inBackground(id, "put", file.toString(), "path"),
                 inBackground(id, "rm", "path"),
                 inBackground(id, "member", "add", commands.peer("other")));
-        CompletableFuture<Result> read = inBackground(id, "get", "path", "-", "--wait", "60s");
+        Future<Result> read = inBackground(id, "get", "path", "-", "--wait", "60s");
         commands.await("the node has four requests", () -> requests(node) == 4);
 
         commands.kill(id);
 
-        for (CompletableFuture<Result> change : changes) {
+        for (Future<Result> change : changes) {
             Result result = change.get(60, TimeUnit.SECONDS);
             assertThat(result.code()).as("%s", result).isEqualTo(UNKNOWN);
             assertThat(result.err()).contains("may have been made");

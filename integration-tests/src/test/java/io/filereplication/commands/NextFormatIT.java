@@ -6,7 +6,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -104,10 +103,13 @@ class NextFormatIT {
                 NextFormat.ATTRIBUTE + "=1");
     }
 
-    private boolean hasSnapshot(String id) throws Exception {
-        try (Stream<Path> files = Files.walk(commands.directory(id).resolve("raft"))) {
-            return files.anyMatch(file -> file.getFileName().toString().matches("snapshot\\.\\d+_\\d+"));
-        }
+    /** The log index of the newest snapshot, or -1. */
+    private long newestSnapshot(String id) throws Exception {
+        return commands.inRaftStorage(id, "sm").stream()
+                .filter(name -> name.matches("snapshot\\.\\d+_\\d+"))
+                .mapToLong(name -> Long.parseLong(name.substring(name.indexOf('_') + 1)))
+                .max()
+                .orElse(-1);
     }
 
     @Test
@@ -126,19 +128,20 @@ class NextFormatIT {
         Commands.Result tooEarly = putOfTheNextFormat("n3");
         assertThat(tooEarly.code()).as(tooEarly.err()).isEqualTo(5);
         assertThat(tooEarly.err()).contains("needs log format " + next.number());
+        long before = newestSnapshot("n2");
         put("n2", "by-new-nodes");
+        commands.await("the new build writes a snapshot for the old one to load", () -> newestSnapshot("n2") > before);
 
-        assertThat(hasSnapshot("n2"))
-                .as("the old build will load a snapshot of the new one")
-                .isTrue();
         returnToTheOldBuild("n2");
         commands.awaitWell("n2");
         put("n2", "after-the-way-back");
         upgrade("n2");
         commands.awaitWell("n2");
+        put("n2", "after-the-second-upgrade"); // so n1 has applied the new session of n2
 
         assertThat(commands.on("n1", "member", "enable-format").succeeds().out())
                 .contains("Log format " + next.number() + " is enabled");
+        commands.awaitWell("n1"); // so n3 has applied the entry that enables the format
         putOfTheNextFormat("n3").succeeds();
         commands.awaitText("n1", "new", "new");
 

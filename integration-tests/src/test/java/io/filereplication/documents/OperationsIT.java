@@ -60,7 +60,7 @@ class OperationsIT {
                 """, "same reports/large n4; same reports/small n4\n"));
         around.put("The secret is to be replaced", List.of("", """
                 fr put reports/small reports/rotated --dir n2 --copies 3
-                fr status --dir n1 --json > rotated
+                fr status --dir n1 --json --timeout 60s > rotated
                 if grep ^k1: n?/secret; then exit 1; fi
                 """));
         around.put(

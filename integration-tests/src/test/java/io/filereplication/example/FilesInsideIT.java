@@ -126,7 +126,9 @@ class FilesInsideIT {
                 third.files().awaitLocal(FilePath.of("part/19"), PATIENCE).get();
                 put(second, "later", source);
                 third.files().awaitLocal(FilePath.of("later"), PATIENCE).get();
-                assertThat(third.stateMachine().rows()).isEqualTo(42);
+                // The application counts the rows after the manifest has the file.
+                await().atMost(PATIENCE)
+                        .untilAsserted(() -> assertThat(third.stateMachine().rows()).isEqualTo(42));
                 assertThat(third.stateMachine().getLatestSnapshot())
                         .as("the snapshot that the leader has installed")
                         .isNotNull();
