@@ -27,15 +27,16 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The signatures of the public API, as class files without code. A program can use the public types of the API packages, and
- * every type that it gets from them. The latter have no constructors here, because a program does not create them. Classes that
- * protobuf generates are left out: the rules for messages apply to them.
+ * every type that it gets from them, also as an exception or as a case of a sealed type. The latter have no constructors here, because
+ * a program does not create them. Classes that protobuf generates are left out: the rules for messages apply to them.
  */
 final class ApiSignatures {
     /** The packages that docs/embedding.md lists. */
     static final Set<String> PACKAGES =
             Set.of("io/filereplication", "io/filereplication/plugin", "io/filereplication/manifest");
 
-    static final Set<String> MORE_TYPES = Set.of("io/filereplication/wire/ClusterSecrets");
+    static final Set<String> MORE_TYPES =
+            Set.of("io/filereplication/wire/ClusterSecrets", "io/filereplication/client/InMemoryFileReplication");
     private static final Pattern TYPE = Pattern.compile("L(io/filereplication/(?!manifest/proto/)[^;<]+)");
     private static final int VISIBLE = Opcodes.ACC_PUBLIC | Opcodes.ACC_PROTECTED;
     /** The same bytes at each time. */
@@ -120,6 +121,10 @@ final class ApiSignatures {
         }
     }
 
+    private void mentionNames(String... names) {
+        Arrays.stream(names).forEach(name -> mention("L" + name + ";"));
+    }
+
     /** Internal names, such as {@code io/filereplication/FilePath}. */
     Set<String> names() {
         return signatures.keySet();
@@ -153,9 +158,16 @@ final class ApiSignatures {
 
         @Override
         public void visit(int version, int access, String name, String signature, String parent, String[] interfaces) {
-            mention(signature, "L" + parent + ";");
-            Arrays.stream(interfaces).forEach(each -> mention("L" + each + ";"));
+            mention(signature);
+            mentionNames(parent);
+            mentionNames(interfaces);
             super.visit(version, access, name, signature, parent, interfaces);
+        }
+
+        @Override
+        public void visitPermittedSubclass(String name) {
+            mentionNames(name);
+            super.visitPermittedSubclass(name);
         }
 
         @Override
@@ -173,6 +185,9 @@ final class ApiSignatures {
                     && (access & Opcodes.ACC_SYNTHETIC) == 0
                     && (withConstructors || !name.equals("<init>"))) {
                 mention(signature, type);
+                if (exceptions != null) {
+                    mentionNames(exceptions);
+                }
                 super.visitMethod(access, name, type, signature, exceptions);
             }
             return null;

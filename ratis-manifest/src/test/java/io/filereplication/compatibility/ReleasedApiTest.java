@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.jar.JarFile;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -21,8 +22,13 @@ class ReleasedApiTest {
     void everyReleasedTypeIsStillPartOfTheApi() throws Exception {
         ApiSignatures present = new ApiSignatures(CLASSES);
         Path released = ReleasedList.DIRECTORY.resolve("api.jar");
+        Set<String> gone = new TreeSet<>(names(released));
+        gone.removeAll(present.names());
 
-        assertThat(present.names()).containsAll(names(released));
+        assertThat(gone)
+                .as(
+                        "Programs use these types. Keep them, and the methods that return them. CONTRIBUTING.md, 'What was released stays', has the rules")
+                .isEmpty();
         if (ReleasedList.isUpdate()) {
             present.write(released);
         }
@@ -37,11 +43,14 @@ class ReleasedApiTest {
                 .map(row -> row.group(1).replace('.', '/'))
                 .collect(Collectors.toSet());
 
+        Set<String> types = Pattern.compile("`(\\w+)` is in `(io\\.filereplication[.a-z]*)`")
+                .matcher(promised)
+                .results()
+                .map(type -> type.group(2).replace('.', '/') + "/" + type.group(1))
+                .collect(Collectors.toSet());
+
         assertThat(packages).isEqualTo(ApiSignatures.PACKAGES);
-        assertThat(ApiSignatures.MORE_TYPES)
-                .allSatisfy(type -> assertThat(promised)
-                        .contains("`" + type.replaceFirst(".*/", "") + "` is in `"
-                                + type.replaceFirst("/[^/]*$", "").replace('/', '.') + "`"));
+        assertThat(types).isEqualTo(ApiSignatures.MORE_TYPES);
     }
 
     private static Set<String> names(Path jar) throws IOException {
