@@ -60,14 +60,12 @@ class InstallationIT {
             Path fr = home.resolve(HOME).resolve("fr");
             Map<String, String> environment = Map.of("JAVA_HOME", java.toString(), "PATH", "/usr/bin:/bin");
             Path node = Files.createDirectory(commands.directory("n1"));
-            List<String> start = List.of("env", "-i", "JAVA_HOME=" + java, "PATH=/usr/bin:/bin", fr.toString(), "node");
-            List<String> arguments = new ArrayList<>(start);
-            arguments.addAll(List.of("--dir", node.toString(), "--id", "n1", "--http", "off"));
-            arguments.addAll(List.of(
-                    "--peer",
-                    commands.peer("n1"),
-                    "--secrets",
-                    home.resolve("secret").toString()));
+            List<String> arguments = new ArrayList<>(List.of("env", "-i", "JAVA_HOME=" + java, "PATH=/usr/bin:/bin"));
+            // Scripts rely on the names of these variables.
+            arguments.add("FILEREPLICATION_DIR=" + node);
+            arguments.add("FILEREPLICATION_SECRETS=" + Files.readString(home.resolve("secret")));
+            arguments.addAll(List.of(fr.toString(), "node", "--id", "n1", "--http", "off"));
+            arguments.addAll(List.of("--peer", commands.peer("n1"), "--secrets", "environment"));
             commands.launch("n1", arguments);
             commands.await(
                     "the node is well",

@@ -22,6 +22,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
+import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -83,17 +84,25 @@ class ReleasedCommandsTest {
                 json("change", "--put", source + "=a/c.txt", "--rm", "a/b.txt");
                 json("restore", "a/b.txt");
                 json("rm", "a/b.txt");
-                json("restore", "--list");
+                await("the deleted file is listed")
+                        .atMost(PATIENCE)
+                        .until(() -> !json("restore", "--list").isEmpty());
                 json("ls");
                 json("get", "a/c.txt", home.resolve("target").toString());
                 json("view", "a/", home.resolve("view").toString());
                 json("backup", home.resolve("backups").toString());
+                json("rm", "a/c.txt");
+                json("restore --from", home.resolve("backups").toString());
                 json("catch-up");
                 json("status");
-                json("stat", "a/c.txt");
+                json("stat", "a/c.txt", "--timeout", "60s");
                 http(node, "/", "/health", "/ready", "/metrics", "/runbook");
                 Files.writeString(home.resolve("n1/files/a/placed.txt"), "placed");
                 json("register", "a/");
+                Files.writeString(
+                        Files.createDirectory(home.resolve("n1/files/bad")).resolve("back\\slash"), "x");
+                json(ExitCode.NOT_FOUND, "register", "bad/");
+                json("member remove", "n9");
                 json("member enable-format");
                 assertThat(other.http()).isNotNull();
             }
@@ -131,14 +140,19 @@ class ReleasedCommandsTest {
                         "127.0.0.1:" + FreePorts.next())));
     }
 
+    private List<JsonObject> json(String command, String... arguments) {
+        return json(ExitCode.NOT_WELL, command, arguments);
+    }
+
     /** Runs {@code command} on n1 with {@code --json}, and notes the fields of each line that it prints. */
-    private void json(String command, String... arguments) {
+    private List<JsonObject> json(ExitCode tolerated, String command, String... arguments) {
         List<String> all = new ArrayList<>(List.of(command.split(" ", -1)));
         all.addAll(List.of(arguments));
         all.addAll(List.of("--json", "--dir", home.resolve("n1").toString()));
         Said said = Said.run("", all);
-        assertThat(said.code()).as("%s: %s", all, said).isIn(ExitCode.OK.number(), ExitCode.NOT_WELL.number());
+        assertThat(said.code()).as("%s: %s", all, said).isIn(ExitCode.OK.number(), tolerated.number());
         said.json().forEach(line -> note(command + ": ", "", line));
+        return said.json();
     }
 
     private void http(RunningNode node, String... paths) throws Exception {
