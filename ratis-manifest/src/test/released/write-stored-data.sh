@@ -2,7 +2,7 @@
 # Writes the directories of three nodes with a released command-line jar, for StoredDataTest. CONTRIBUTING.md has the command.
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
-# sessions, two snapshots and an open log segment. Needs gcc.
+# sessions, two snapshots with their lists, an open log segment, a node that made its own id, and a backup. Needs gcc.
 set -euo pipefail
 jar=$(realpath "$1") archive=$(realpath -m "$2")
 work=$(mktemp -d)
@@ -33,7 +33,7 @@ fr() { java -jar "$jar" "$@"; }
 start() { # NODE OPTION...
     local node=$1
     shift
-    LD_PRELOAD=$work/clock.so java -jar "$jar" node --dir "$node" --id "$node" "${peers[@]}" --http off \
+    HOSTNAME=127.0.41.${node#n} LD_PRELOAD=$work/clock.so java -jar "$jar" node --dir "$node" --join "${peers[@]}" --http off \
         -D raft.server.snapshot.auto.trigger.threshold=8 -D raft.server.log.purge.preservation.log.num=0 \
         -D raft.server.log.purge.gap=1 -D raft.server.log.preallocated.size=64KB "$@" >> "$node.log" 2>&1 &
     pids[$node]=$!
@@ -68,6 +68,14 @@ for node in n1 n2 n3; do start $node; done
 until_true is_well n1
 
 put n1 'a file' plain.txt
+
+# n3 loses its disk, and comes back under a new id.
+end KILL n3
+rm -r n3/raft n3/files
+start n3
+is_replaced() { is_well n3 && fr status --json --dir n1 > members && grep -q '"id":"n3-' members && ! grep -q '"id":"n3"' members; }
+until_true is_replaced
+
 put n2 'a file with attributes' 'data/ä b.txt' -a tier=hot -a owner=tests
 put n3 'an old version' replaced.txt
 put n1 '' empty
@@ -109,6 +117,7 @@ wait $putting
 put n1 'never registered' unregistered.txt --copies 3 2> refused && exit 1
 grep -q n3 refused
 put n1 'the last entry' last.txt
+fr backup backups --dir n1 > /dev/null
 fr ls --json --dir n1 > registered.json
 fr restore --list --json --dir n1 > deleted.json
 end KILL n1
@@ -116,13 +125,15 @@ end KILL n2
 
 for node in n1 n2 n3; do
     rm -f $node/control.socket
-    [ "$(find $node/raft -name 'snapshot.*_*' ! -name '*.md5' | wc -l)" = 2 ]
+    [ "$(find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l)" = 2 ]
+    [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
     [ -z "$(find $node/raft -name 'log_1-*')" ] # so the snapshots are needed
 done
 [ -n "$(find n2 -name 'foreign-*')" ]
+[ -n "$(find n3/raft -name node-id)" ]
 [ "$(wc -l < deleted.json)" = 2 ]
 [ -n "$(find n3/files/.filereplication/partial -size +1000k)" ]
 find n1 n2 n3 -type f -printf '%s %p\n'
-tar --create --sparse --format=posix n1 n2 n3 registered.json deleted.json | gzip -9 > "$archive"
+tar --create --sparse --format=posix n1 n2 n3 backups registered.json deleted.json | gzip -9 > "$archive"
 ls -l "$archive"

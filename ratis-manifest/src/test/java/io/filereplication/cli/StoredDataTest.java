@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.node.NodeSettings;
 import io.filereplication.cli.node.RunningNode;
+import java.net.InetAddress;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.file.Files;
@@ -31,6 +32,9 @@ class StoredDataTest {
     /** The addresses in the stored Raft log. */
     private static final String PEERS = "n1=127.0.41.1:22301:22302,n2=127.0.41.2:22301:22302,n3=127.0.41.3:22301:22302";
 
+    /** This build had no backups, and its nodes made no ids. */
+    private static final String FIRST_BUILD = "41f6ac2";
+
     private static final List<String> NODES = List.of("n1", "n2", "n3");
 
     @TempDir
@@ -46,36 +50,30 @@ class StoredDataTest {
     @MethodSource("archives")
     void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
         unpack(archive);
+        boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);
         // Another run of this test on this machine would need the same addresses.
         Path lock = Path.of(System.getProperty("java.io.tmpdir"), "file-replication-stored-data.lock");
         try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 FileLock held = channel.lock();
                 RunningNode n1 = start("n1");
                 RunningNode n2 = start("n2");
-                RunningNode n3 = start("n3")) {
+                RunningNode n3 = isFirstBuild ? start("n3") : startWithItsStoredId("n3")) {
             assertThat(held.isValid()).isTrue();
             List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json")));
             on("n2", "restore", paths(deleted)).succeeds();
-            await("all members have all files")
-                    .atMost(PATIENCE)
-                    .untilAsserted(() -> on("n1", "status", List.of("--check")).succeeds());
+            awaitAllFiles();
 
             List<JsonObject> registered = Said.json(Files.readString(home.resolve("registered.json")));
             for (String node : NODES) {
-                List<JsonObject> listed =
-                        on(node, "ls", List.of("--json")).succeeds().json();
+                List<JsonObject> listed = json(node, "ls");
                 assertThat(listed).hasSize(registered.size() + deleted.size());
                 assertThat(registered)
                         .allSatisfy(old -> assertThat(listed)
                                 .anyMatch(now -> now.entrySet().containsAll(old.entrySet())));
-                assertThat(deleted)
-                        .allSatisfy(old -> assertThat(listed)
-                                .anyMatch(now -> now.get("path").equals(old.get("path"))
-                                        && now.get("sha256").equals(old.get("sha256"))));
-                JsonObject verified = on(node, "verify", List.of("--json")).succeeds().json().stream()
-                        .reduce((first, last) -> last)
-                        .orElseThrow();
-                assertThat(verified.get("whole").getAsInt()).isEqualTo(listed.size());
+                assertThat(contents(listed)).containsAll(contents(deleted));
+                List<JsonObject> verified = json(node, "verify");
+                assertThat(verified.get(verified.size() - 1).get("whole").getAsInt())
+                        .isEqualTo(listed.size());
             }
             assertThat(home.resolve("n3/files/stranger.txt")).hasContent("not registered");
             try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
@@ -83,15 +81,54 @@ class StoredDataTest {
                         .singleElement()
                         .satisfies(file -> assertThat(file).hasContent("somebody else wrote this"));
             }
+            assertThat(statistic("n3", "resumed_bytes"))
+                    .as("the half received file continues")
+                    .isPositive();
+            assertThat(statistic("n1", "pulled")).as("n1 had every file").isLessThanOrEqualTo(deleted.size());
 
             for (String node : NODES) {
                 put(node, "written by " + node);
             }
-            on("n1", "status", List.of("--check", "--timeout", "60s")).succeeds();
+            awaitAllFiles();
             for (String node : NODES) {
                 assertThat(home.resolve(node).resolve("files/new/n3")).hasContent("written by n3");
             }
+            if (!isFirstBuild) {
+                assertThat(json("n1", "ls", "new/n3").get(0).get("origin").getAsString())
+                        .matches("n3-[a-z0-9]{5}");
+                theBackupIsRestored();
+            }
         }
+    }
+
+    private void theBackupIsRestored() {
+        List<JsonObject> before = json("n1", "ls", "data/");
+        on("n1", "rm", paths(before)).succeeds();
+
+        json("n1", "restore", "--from", home.resolve("backups").toString(), "data/");
+
+        assertThat(contents(json("n1", "ls", "data/"))).isNotEmpty().isEqualTo(contents(before));
+    }
+
+    /** A member is well when it has applied the log. It may still pull the newest files then. */
+    private void awaitAllFiles() {
+        await("all members are well")
+                .atMost(PATIENCE)
+                .untilAsserted(() -> on("n1", "status", List.of("--check")).succeeds());
+        NODES.forEach(node -> json(node, "catch-up", "--wait", PATIENCE.toSeconds() + "s"));
+    }
+
+    private long statistic(String node, String name) {
+        JsonObject status = json(node, "status", "--local").get(0);
+        JsonObject member = status.getAsJsonArray("members").get(0).getAsJsonObject();
+        return member.getAsJsonObject("statistics").get(name).getAsLong();
+    }
+
+    /** The fields that a restored file keeps. */
+    private static List<String> contents(List<JsonObject> entries) {
+        return entries.stream()
+                .map(entry -> entry.get("path") + " " + entry.get("sha256") + " " + entry.get("attributes"))
+                .toList();
     }
 
     /** Keeps the files' times and the holes of the log segments. The inodes are new. */
@@ -115,12 +152,30 @@ class StoredDataTest {
                 Map.of(NodeSettings.ID, id, NodeSettings.PEERS, PEERS, NodeSettings.HTTP, NodeSettings.OFF)));
     }
 
+    /** The node has no id in its settings. Its list has the name of this machine in its place. */
+    private RunningNode startWithItsStoredId(String listed) throws Exception {
+        String machine = System.getenv("HOSTNAME");
+        if (machine == null || machine.isBlank()) {
+            machine = InetAddress.getLocalHost().getHostName();
+        }
+        String peers = PEERS.replace(listed + "=", machine + "=");
+        return RunningNode.start(NodeSettings.of(
+                home.resolve(listed),
+                Map.of(NodeSettings.JOIN, "true", NodeSettings.PEERS, peers, NodeSettings.HTTP, NodeSettings.OFF)));
+    }
+
     private static List<String> paths(List<JsonObject> entries) {
         return entries.stream().map(entry -> entry.get("path").getAsString()).toList();
     }
 
     private Said on(String node, String command, List<String> arguments) {
         return Said.run("", command(node, command, arguments));
+    }
+
+    private List<JsonObject> json(String node, String command, String... arguments) {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        all.add("--json");
+        return on(node, command, all).succeeds().json();
     }
 
     private void put(String node, String text) {
