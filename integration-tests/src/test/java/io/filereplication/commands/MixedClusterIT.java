@@ -5,10 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.commands.Commands.Result;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.UUID;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -18,6 +15,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.TransferLeadershipException;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -28,9 +26,6 @@ import org.junit.jupiter.api.io.TempDir;
 @EnabledIfSystemProperty(named = "released.jar", matches = ".+")
 class MixedClusterIT {
     private static final List<String> NODES = List.of("n1", "n2", "n3");
-    /** The default group, {@code files}. */
-    private static final RaftGroupId GROUP =
-            RaftGroupId.valueOf(UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1"));
 
     @TempDir
     Path home;
@@ -38,8 +33,6 @@ class MixedClusterIT {
     private final Path released =
             Path.of(System.getProperty("released.jar", "")).toAbsolutePath();
     private Path present = released;
-    /** The jar that each node runs. */
-    private final Map<String, Path> jars = new HashMap<>();
 
     private Commands commands;
     private int entriesBehindSnapshot;
@@ -66,17 +59,17 @@ class MixedClusterIT {
                         everyCommandWorks(node, leader + "/" + node + "/" + (jar.equals(released) ? "old" : "new"));
                     }
                 }
-                // The joining node gets a snapshot, because the log no longer begins at its first entry. Only nodes of
-                // one build send them.
+                putUntilPurged(leader);
                 String joins = "n4-" + leader;
-                running.use(leader.equals("n1") ? released : present);
+                // The first build exchanges snapshots only with its own kind.
+                boolean isLikeLeader = released.getFileName().toString().contains("41f6ac2");
+                running.use(leader.equals("n1") == isLikeLeader ? released : present);
                 running.start(joins, arguments("--join", "--peer", running.peer(joins)));
                 running.await(
                         joins + " takes commands", () -> running.on(joins, "ls").code() == 0);
                 running.on(leader, "member", "add", running.peer(joins)).succeeds();
                 running.awaitWell(joins);
-                assertThat(running.directory(joins).resolve("raft/" + GROUP.getUuid() + "/sm"))
-                        .isDirectoryContaining("glob:**/snapshot.*");
+                assertThat(running.inRaftStorage(joins, "sm")).anyMatch(name -> name.startsWith("snapshot."));
                 assertThat(listing(joins)).isEqualTo(listing(leader)).isNotEmpty();
                 running.on(joins, "verify").succeeds();
                 running.on(joins, "member", "remove", joins).succeeds();
@@ -85,7 +78,7 @@ class MixedClusterIT {
         }
     }
 
-    /** Old and new nodes refuse each other's snapshots. */
+    /** Nodes of the first build and later ones refuse each other's snapshots. */
     @Test
     void aMemberThatNeedsASnapshotWaitsForALeaderOfItsBuild() throws Exception {
         try (Commands running = commands) {
@@ -140,6 +133,7 @@ class MixedClusterIT {
             assertThat(put).hasSizeGreaterThan(NODES.size());
             for (String node : NODES) {
                 running.awaitWell(node);
+                running.on(node, "catch-up").succeeds();
                 put.forEach(path -> assertThat(running.published(node, path)).hasContent(path));
                 running.on(node, "verify").succeeds();
             }
@@ -147,7 +141,6 @@ class MixedClusterIT {
     }
 
     private void start(String id, Path jar) throws Exception {
-        jars.put(id, jar);
         commands.use(jar);
         List<String> peers = new ArrayList<>();
         NODES.forEach(node -> peers.addAll(List.of("--peer", commands.peer(node))));
@@ -177,12 +170,19 @@ class MixedClusterIT {
                         .build())
                 .toList();
         try (RaftClient raft = RaftClient.newBuilder()
-                .setRaftGroup(RaftGroup.valueOf(GROUP, peers))
+                .setRaftGroup(RaftGroup.valueOf(RaftGroupId.valueOf(Commands.GROUP), peers))
                 .setProperties(new RaftProperties())
                 .build()) {
             commands.await(id + " leads", () -> {
-                raft.admin().transferLeadership(RaftPeerId.valueOf(id), 10_000);
-                return commands.on(id, "status", "--local").succeeds().out().contains("leader");
+                try {
+                    raft.admin().transferLeadership(RaftPeerId.valueOf(id), 10_000);
+                } catch (TransferLeadershipException anotherWasElected) {
+                    return false;
+                }
+                return commands.on(id, "status", "--local", "--json")
+                        .succeeds()
+                        .out()
+                        .contains("\"role\":\"leader\"");
             });
         }
     }
@@ -196,8 +196,12 @@ class MixedClusterIT {
                 .succeeds();
         commands.on(node, "restore", directory + "/one").succeeds();
         commands.awaitWell(node);
+        for (String member : NODES) {
+            commands.on(member, "catch-up").succeeds();
+        }
         for (String path : List.of("/one", "/two")) {
-            Result shown = commands.on(node, "stat", directory + path, "--json").succeeds();
+            Result shown = commands.on(node, "stat", directory + path, "--json", "--timeout", "60s")
+                    .succeeds();
             List<Value> members =
                     shown.json().get(0).get("members").getListValue().getValuesList();
             assertThat(members)
@@ -211,6 +215,16 @@ class MixedClusterIT {
         assertThat(commands.on(node, "get", directory + "/two", "-").succeeds().out())
                 .isEqualTo("one of " + directory);
         commands.on(node, "verify", directory + "/").succeeds();
+    }
+
+    /** Afterwards a new member needs a snapshot, because the log of {@code node} no longer begins at its first entry. */
+    private void putUntilPurged(String node) throws Exception {
+        String source = commands.file("filler", "filler").toString();
+        commands.await(node + " has purged its log", () -> {
+            commands.on(node, "put", source, "filler").succeeds();
+            return commands.inRaftStorage(node, "current").stream()
+                    .noneMatch(name -> name.matches("log_(0-.*|inprogress_0)"));
+        });
     }
 
     private String listing(String node) throws Exception {
