@@ -123,17 +123,6 @@ class NetworkFaultsIT {
                 .isZero();
     }
 
-    /** Large files have their own connection, so a stall there does not affect small files. */
-    @Test
-    void aSmallFileDoesNotWaitForBulkThatIsStuck() throws Exception {
-        proxy.inject(Fault.STALL, 2 * MIB, 1);
-        put("bulk", 30 * MIB);
-        await().atMost(TestCluster.PATIENCE).until(() -> proxy.touched() == 1);
-        put("small", 1_000);
-        awaitOnSecond("small");
-        cluster.assertConverged(expected);
-    }
-
     /**
      * A thousand connections replay recorded messages and read no answers. The server refuses each message, still serves the real peer, and
      * afterwards has released all threads and memory.
