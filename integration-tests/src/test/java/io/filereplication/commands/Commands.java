@@ -1,6 +1,5 @@
 package io.filereplication.commands;
 
-import java.util.UUID;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.CommandServer;
@@ -14,6 +13,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;

@@ -172,7 +172,8 @@ class FailedFsyncIT {
         public void close() throws IOException, InterruptedException {
             for (Path mounted : List.of(target, medium)) {
                 if (Files.exists(mounted) && run("mountpoint", "-q", mounted.toString())) {
-                    // Another test may have made a mount namespace meanwhile. Its copy of the ext4 keeps the medium busy.
+                    // Another test may have made a mount namespace meanwhile. Its copy of the ext4 keeps the medium
+                    // busy.
                     run("umount", "--lazy", mounted.toString());
                 }
             }

@@ -128,7 +128,8 @@ class FilesInsideIT {
                 third.files().awaitLocal(FilePath.of("later"), PATIENCE).get();
                 // The application counts the rows after the manifest has the file.
                 await().atMost(PATIENCE)
-                        .untilAsserted(() -> assertThat(third.stateMachine().rows()).isEqualTo(42));
+                        .untilAsserted(
+                                () -> assertThat(third.stateMachine().rows()).isEqualTo(42));
                 assertThat(third.stateMachine().getLatestSnapshot())
                         .as("the snapshot that the leader has installed")
                         .isNotNull();
