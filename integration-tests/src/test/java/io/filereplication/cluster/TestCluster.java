@@ -8,6 +8,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.pull.PullNumber;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -36,6 +37,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
@@ -203,7 +205,16 @@ final class TestCluster implements AutoCloseable {
         }
     }
 
-    /** Makes node {@code number} write a snapshot and purge its log. Returns the log index of the snapshot. */
+    /** Makes node {@code number} replace the beginning of its log with a snapshot. The log must have several segments. */
+    void purge(int number) throws IOException {
+        // A request for a snapshot gives way to log entries that are not applied yet.
+        assertThat(node(number).files().awaitCurrent()).succeedsWithin(PATIENCE);
+        snapshot(number);
+        RaftLog log = node(number).server().getDivision(group.getGroupId()).getRaftLog();
+        await("node " + number + " purges its log").atMost(PATIENCE).until(() -> log.getStartIndex() != 0);
+    }
+
+    /** Makes node {@code number} write a snapshot. Returns the log index of the snapshot. */
     long snapshot(int number) throws IOException {
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(group)
@@ -228,6 +239,14 @@ final class TestCluster implements AutoCloseable {
                 .until(() -> node(number).group().fullyCaughtUp());
     }
 
+    /** Waits until node {@code number} has pulled exactly so many files. The node counts a file after it has published it. */
+    void awaitPulled(int number, long files) {
+        await("the pulls of node " + number)
+                .atMost(PATIENCE)
+                .untilAsserted(() -> assertThat(node(number).group().pullStats().get(PullNumber.PULLED))
+                        .isEqualTo(files));
+    }
+
     /**
      * Waits until all running nodes have the same manifest, exactly these files on disk, the right bytes, and no partial files.
      */
@@ -242,10 +261,9 @@ final class TestCluster implements AutoCloseable {
                             assertThat(manifest(number)).isEqualTo(digests);
                             assertThat(filesOnDisk(number)).isEqualTo(contents);
                             assertThat(node(number).group().fullyCaughtUp()).isTrue();
+                            assertThat(children(storageRoot(number).resolve(".filereplication/partial")))
+                                    .isEmpty();
                         }));
-        running.keySet()
-                .forEach(number -> assertThat(children(storageRoot(number).resolve(".filereplication/partial")))
-                        .isEmpty());
     }
 
     private static Map<String, String> digests(Map<String, byte[]> expected) {

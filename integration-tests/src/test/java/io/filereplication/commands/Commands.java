@@ -13,6 +13,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -29,6 +30,9 @@ import org.awaitility.core.ConditionTimeoutException;
  * {@link CommandServer}, except those that {@link #command} describes. {@link #close} ends all nodes. Every wait has a timeout.
  */
 public final class Commands implements AutoCloseable {
+    /** The default group, {@code files}. */
+    static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
+
     /** Longest wait for a state of the cluster. It covers an election on a busy machine with two processors. */
     private static final Duration PATIENCE = Duration.ofMinutes(5);
 
@@ -106,6 +110,16 @@ public final class Commands implements AutoCloseable {
     /** The published file {@code path} on node {@code id}. */
     public Path published(String id, String path) {
         return directory(id).resolve("files").resolve(path);
+    }
+
+    /**
+     * The names in the directory {@code sm} or {@code current} of the Raft storage of node {@code id}. Unlike {@link Files#walk}, this
+     * does not fail if the node deletes a file meanwhile.
+     */
+    List<String> inRaftStorage(String id, String directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory(id).resolve("raft/" + GROUP + "/" + directory))) {
+            return files.map(file -> file.getFileName().toString()).toList();
+        }
     }
 
     /** Creates a source file with this text. */
@@ -240,7 +254,10 @@ public final class Commands implements AutoCloseable {
         return new Result(command, process.exitValue(), Files.readString(out), Files.readString(err));
     }
 
-    /** Waits until {@code status --check} on this node succeeds for all members. */
+    /**
+     * Waits until {@code status --check} on this node succeeds. All members have then applied what was committed before, but may still pull
+     * its files.
+     */
     public void awaitWell(String id) {
         Awaitility.await(id + " is well")
                 .atMost(PATIENCE)
@@ -294,6 +311,9 @@ public final class Commands implements AutoCloseable {
         nodes.values().forEach(Process::destroyForcibly);
         for (Map.Entry<String, Process> node : nodes.entrySet()) {
             awaitEnd(node.getValue(), node.getKey());
+        }
+        for (Process command : begun) {
+            awaitEnd(command, "a command");
         }
     }
 
