@@ -97,8 +97,7 @@ final class FirstAnswers {
         MemberLog begun = find(said -> true);
         if (begun != null) {
             // Waits without a limit. Ratis 3.3.0 counts no vote of an empty log for a candidate with committed entries.
-            // So this node
-            // cannot help that member to lead. It could only begin a second history, together with other empty nodes.
+            // So this node cannot help that member to lead. With other empty nodes, it would begin a second history.
             return new Decision(Kind.WAIT, mayHaveLostItsLog(begun));
         }
         Set<NodeId> awaited = awaited();

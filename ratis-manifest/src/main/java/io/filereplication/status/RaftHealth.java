@@ -101,7 +101,7 @@ public final class RaftHealth {
         if (!division.getInfo().isAlive()) {
             return isMember(division, running.getId())
                     ? needsRestart(
-                            "Ratis has closed the group after a failure: see the log of this process, then restart this node")
+                            "Ratis has closed the group after a failure, or because the group has removed this node: see the log of this process, then restart this node")
                     : Optional.of(new Problem(
                             "This node is not a member any more: stop it, or add it again with 'member add'", false));
         }

@@ -102,9 +102,9 @@ class ControlServerTest {
             for (int i = 0; i < 2; i++) {
                 assertThat(greeting(path)).as("%s", server).isEqualTo(7);
                 Files.delete(path);
-                Awaitility.await().until(() -> Files.exists(path));
+                // The file exists before the server listens.
+                Awaitility.await().atMost(Duration.ofSeconds(60)).ignoreExceptions().until(() -> greeting(path) == 7);
             }
-            Awaitility.await().ignoreExceptions().until(() -> greeting(path) == 7);
             assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(path)))
                     .isEqualTo("rw-------");
         }

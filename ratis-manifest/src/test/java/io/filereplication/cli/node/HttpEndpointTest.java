@@ -70,7 +70,7 @@ class HttpEndpointTest {
                     }
                 })
                 .build();
-        endpoint = HttpEndpoint.open(node, HttpEndpoint.loopback(0));
+        endpoint = HttpEndpoint.open(node, HttpEndpoint.loopback(FreePorts.next()));
     }
 
     @AfterEach
@@ -147,7 +147,7 @@ class HttpEndpointTest {
             assertThat(answer.body()).contains(reason);
         }
         assertThat(node.group().members().here().problems()).anyMatch(problem -> problem.startsWith(reason));
-        await().atMost(Duration.ofSeconds(10)).until(() -> !node.group().fullyCaughtUp());
+        await().atMost(PATIENCE).until(() -> !node.group().fullyCaughtUp());
     }
 
     @Test
