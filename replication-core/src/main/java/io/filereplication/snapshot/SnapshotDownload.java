@@ -171,16 +171,16 @@ public final class SnapshotDownload {
 
     /**
      * Downloads a snapshot whose last entry is at least {@code leastIndex}, unless that is under way or ready. Never blocks. Call this or
-     * {@link #ready} again while the snapshot is needed: after 10 minutes without a call, the download ends.
+     * {@link #ready} again while the snapshot is needed: after 10 minutes without a call, the download ends. The last call counts, because
+     * a new leader may have a longer log.
      */
     public synchronized void need(long leastIndex) {
         wantedNanos = scheduler.nanoTime();
-        if (leastIndex <= least || (ready != null && ready.index() >= leastIndex)) {
+        if (leastIndex == least || (ready != null && ready.index() >= leastIndex)) {
             return;
         }
         progressNanos = isNeeded() ? progressNanos : wantedNanos;
         least = leastIndex;
-
         ready = null;
         if (attempt != null && attempt.offer().id().index() < leastIndex) {
             attempt.cancel();
@@ -210,9 +210,9 @@ public final class SnapshotDownload {
         proceed();
     }
 
-    /** Like {@link #forget}, if this member has applied all entries that the needed or ready snapshot would bring. */
-    public synchronized void forgetUpTo(long applied) {
-        if (ready == null ? isNeeded() && least <= applied : ready.index() <= applied) {
+    /** Like {@link #forget}, if this member has all entries that the needed or ready snapshot would bring. */
+    public synchronized void forgetUpTo(long last) {
+        if (ready == null ? isNeeded() && least <= last : ready.index() <= last) {
             forget();
         }
     }

@@ -318,6 +318,21 @@ final class SnapshotDownloadTest {
         assertDownloaded(30, FILES);
     }
 
+    /** The group may need this member for its majority, and then writes no newer snapshot. */
+    @Test
+    void anOlderSnapshotIsEnoughForANewLeaderWithALongerLog() throws Exception {
+        has(A, 120, Map.of("newer", bytes(10, 7)));
+        has(B, 60, FILES);
+        peers.down.add(A);
+        download.need(99);
+        scheduler.runAll();
+
+        download.need(49);
+        scheduler.advance(Duration.ofSeconds(20));
+
+        assertDownloaded(60, FILES);
+    }
+
     @Test
     void aReadySnapshotThatIsTooOldIsReplaced() throws Exception {
         has(A, 20, FILES);
