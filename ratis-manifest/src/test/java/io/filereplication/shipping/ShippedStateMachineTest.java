@@ -7,6 +7,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
+import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
@@ -16,10 +17,12 @@ import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.store.SnapshotStore;
 import io.filereplication.store.SnapshotStore.OwnFile;
 import io.filereplication.time.ManualScheduler;
+import java.io.File;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -27,24 +30,31 @@ import java.util.List;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.server.storage.RaftStorageImpl;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.SizeInBytes;
+import org.apache.ratis.util.function.CheckedRunnable;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -54,6 +64,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ShippedStateMachineTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
     private static final NodeId OTHER = NodeId.of("n2");
+    private static final RaftPeer LEADER = RaftPeer.newBuilder().setId("n4").build();
     private static final long ENTRIES_PER_SNAPSHOT = 10;
 
     private final ManualScheduler scheduler = new ManualScheduler();
@@ -65,6 +76,12 @@ class ShippedStateMachineTest {
 
     /** The other member's commit index, as far as Ratis knows. */
     private long committed;
+
+    /** The last entry of this member's log, if the state machine has not applied it. */
+    private @Nullable TermIndex logEnd;
+
+    /** This member's commit index, if it is beyond the applied entries. */
+    private long logCommitted = -1;
 
     private final List<SnapshotId> leases = new ArrayList<>();
     private RaftStorage storage;
@@ -142,8 +159,13 @@ class ShippedStateMachineTest {
     private RaftServer server() {
         RaftLog log = fake(RaftLog.class, method -> switch (method) {
             case "isOpened" -> true;
-            case "getTermIndex" -> null;
-            default -> Long.MAX_VALUE; // all entries are committed and durable
+            case "getTermIndex" -> logEnd;
+            case "getLastCommittedIndex" -> Math.max(logCommitted, own.lastEntry);
+            case "updateCommitIndex" -> {
+                logCommitted = logEnd.getIndex();
+                yield true;
+            }
+            default -> Long.MAX_VALUE; // all entries are on the disk
         });
         RaftServer.Division division = fake(RaftServer.Division.class, method -> switch (method) {
             case "getCommitInfos" ->
@@ -167,6 +189,9 @@ class ShippedStateMachineTest {
         private final SimpleStateMachineStorage files = new SimpleStateMachineStorage();
         private int snapshots;
         private boolean loads = true;
+        private long lastEntry = -1;
+        /** Runs when half of a snapshot's file is written. */
+        private CheckedRunnable<IOException> onHalf = () -> {};
 
         @Override
         public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
@@ -190,7 +215,12 @@ class ShippedStateMachineTest {
             setLastAppliedTermIndex(null);
         }
 
+        private void countFromZero() {
+            setLastAppliedTermIndex(TermIndex.valueOf(0, 0));
+        }
+
         private void applied(long index) {
+            lastEntry = index;
             setLastAppliedTermIndex(TermIndex.valueOf(1, index));
         }
 
@@ -199,7 +229,10 @@ class ShippedStateMachineTest {
             snapshots++;
             TermIndex last = getLastAppliedTermIndex();
             Path file = files.getSnapshotFile(last.getTerm(), last.getIndex()).toPath();
-            Files.writeString(file, "counted to " + last.getIndex());
+            Files.writeString(file, "counted");
+            onHalf.run();
+            Files.writeString(file, " to " + last.getIndex(), StandardOpenOption.APPEND);
+            MD5FileUtil.computeAndSaveMd5ForFile(file.toFile());
             files.updateLatestSnapshot(
                     new SingleFileSnapshotInfo(new FileInfo(file, null), last.getTerm(), last.getIndex()));
             return last.getIndex();
@@ -214,6 +247,10 @@ class ShippedStateMachineTest {
     private GateDecision ask(long first) {
         return machine.answer(InstallSnapshotRequestProto.newBuilder()
                 .setLeaderTerm(1)
+                .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()
+                        .setIndex(12)
+                        .setConfigurationEntry(RaftConfigurationProto.newBuilder()
+                                .addPeers(LEADER.getRaftPeerProto())))
                 .setNotification(NotificationProto.newBuilder()
                         .setFirstAvailableTermIndex(TermIndex.valueOf(1, first).toProto()))
                 .build());
@@ -254,6 +291,114 @@ class ShippedStateMachineTest {
         assertThat(ask(100)).isEqualTo(new GateDecision.Continue(99));
         assertThat(ask(100)).isEqualTo(new GateDecision.Wait(100));
         assertThat(ask(100)).isEqualTo(new GateDecision.Continue(99));
+    }
+
+    /** After a restart, a follower does not know that the last entry of its log is committed. Then comes RATIS-2500. */
+    @Test
+    void aSnapshotThatEndsInTheOwnLogIsNotTheLastWord() throws Exception {
+        own.applied(98);
+        logEnd = TermIndex.valueOf(1, 99);
+        offer(99);
+        assertThat(ask(100)).isEqualTo(new GateDecision.Wait(99));
+        scheduler.runAll();
+
+        assertThat(ask(100)).isEqualTo(new GateDecision.Continue(99));
+        assertThat(ask(100)).as("the leader cannot go on there").isEqualTo(new GateDecision.Wait(100));
+        offer(140);
+        scheduler.advance(Duration.ofSeconds(10));
+        assertThat(ask(100)).isEqualTo(new GateDecision.Install(141));
+    }
+
+    @Test
+    void aFollowerThatStillAppliesItsLogNeedsNoSnapshot() {
+        own.applied(20);
+        logCommitted = 130;
+
+        assertThat(ask(100)).isEqualTo(new GateDecision.Continue(130));
+        assertThat(download.isNeeded()).isFalse();
+    }
+
+    /** The leader's log begins at 1 if the first term had only one entry. */
+    @Test
+    void aNewMemberWhoseStateMachineCountsFromZeroGetsASnapshot() {
+        own.countFromZero();
+
+        assertThat(ask(0)).isEqualTo(new GateDecision.Install(0));
+        assertThat(ask(1)).isEqualTo(new GateDecision.Wait(0));
+        scheduler.advance(Duration.ofSeconds(3));
+        assertThat(download.isNeeded()).isTrue();
+    }
+
+    /** Ratis stores the leader's members only after {@code pause}, and no log entry after the snapshot repeats them. */
+    @Test
+    void aMemberThatIsKilledWhileItPausesKnowsTheMembersOfItsSnapshot() throws Exception {
+        beginToInstall(20);
+        close();
+
+        open(RaftStorage.StartupOption.RECOVER);
+
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+        RaftConfiguration stored = ((RaftStorageImpl) storage).readRaftConfiguration();
+        assertThat(stored).isNotNull();
+        assertThat(stored.getCurrentPeers()).containsExactly(LEADER);
+        assertThat(stored.getLogEntryIndex()).isEqualTo(12);
+    }
+
+    /** Until it knows a snapshot, {@code SimpleStateMachineStorage} names any file that it finds. */
+    @Test
+    void aSnapshotIsNotOfferedWhileItIsWritten() throws Exception {
+        own.applied(5);
+        own.onHalf = () -> {
+            scheduler.advance(Duration.ofSeconds(2));
+            assertThat(store.offered(OTHER, null)).isEmpty();
+        };
+
+        machine.takeSnapshot();
+        scheduler.runAll();
+
+        assertThat(offered()).containsExactly(5L);
+    }
+
+    @Test
+    void theRestOfAFailedSnapshotIsNotOffered() throws Exception {
+        own.onHalf = () -> {
+            scheduler.advance(Duration.ofSeconds(2));
+            throw new IOException("No space left on device");
+        };
+        for (long index = 5; index <= 6; index++) {
+            own.applied(index);
+            assertThatThrownBy(machine::takeSnapshot).isInstanceOf(IOException.class);
+        }
+        scheduler.advance(Duration.ofSeconds(2));
+        assertThat(offered()).isEmpty();
+
+        own.onHalf = () -> {};
+        own.applied(7);
+        machine.takeSnapshot();
+        scheduler.runAll();
+        assertThat(offered()).containsExactly(7L);
+    }
+
+    private List<Long> offered() {
+        return store.offered(OTHER, null).stream()
+                .map(SnapshotOffer::id)
+                .map(SnapshotId::index)
+                .toList();
+    }
+
+    /** Ratis writes this file for each file that it installs. {@code SimpleStateMachineStorage} and its users look for it. */
+    @Test
+    void theMd5FileArrivesAlthoughTheStateMachineNamesNoDigest() throws Exception {
+        own.applied(20);
+        machine.takeSnapshot();
+        scheduler.runAll();
+
+        download.need(20);
+        scheduler.runAll();
+
+        File received = root.resolve("raft/.filereplication/downloaded/snapshot.1_20")
+                .toFile();
+        assertThat(MD5FileUtil.readStoredMd5ForFile(received)).isEqualTo(MD5FileUtil.computeMd5ForFile(received));
     }
 
     @Test
@@ -375,13 +520,17 @@ class ShippedStateMachineTest {
     }
 
     private void install(long index) throws Exception {
+        beginToInstall(index);
+        machine.reinitialize();
+    }
+
+    private void beginToInstall(long index) throws Exception {
         offer(index);
         ask(index);
         scheduler.runAll();
         assertThat(machine.notifyInstallSnapshotFromLeader(
                         RoleInfoProto.getDefaultInstance(), TermIndex.valueOf(1, index + 1)))
                 .isCompletedWithValue(TermIndex.valueOf(1, index));
-        machine.reinitialize();
     }
 
     private List<Long> leasesOfNextSeconds() {
@@ -404,6 +553,16 @@ class ShippedStateMachineTest {
         close();
         open(RaftStorage.StartupOption.RECOVER);
         assertThat(leasesOfNextSeconds()).containsOnly(20L);
+    }
+
+    /** Ratis compares the term of the next entry's predecessor with this one. */
+    @Test
+    void aSnapshotThatIsLoadedWithAnotherTermStopsTheGroup() throws Exception {
+        beginToInstall(20);
+        Path downloaded = root.resolve("raft/.filereplication/downloaded");
+        Files.move(downloaded.resolve("snapshot.1_20"), downloaded.resolve("snapshot.2_20"));
+
+        assertThatThrownBy(machine::reinitialize).hasMessageContaining("did not load snapshot 1_20");
     }
 
     @Test
