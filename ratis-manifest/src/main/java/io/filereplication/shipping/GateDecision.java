@@ -15,37 +15,31 @@ sealed interface GateDecision {
      * The state of a follower when the leader asks.
      *
      * @param first first entry of the leader's log
-     * @param applied last entry that the state machine has, or -1
      * @param durable last committed entry that is on this disk, in the log or in a snapshot, or -1
      * @param ready last entry of a downloaded snapshot, or -1
      * @param isInstalling true while the state machine loads a snapshot
-     * @param isRepeated true if the leader has asked before with the same first entry, and nothing was applied since
+     * @param isRepeated true if the leader has asked before with the same first entry, and {@code durable} was the same
      */
-    record Situation(long first, long applied, long durable, long ready, boolean isInstalling, boolean isRepeated) {}
+    record Situation(long first, long durable, long ready, boolean isInstalling, boolean isRepeated) {}
 
     /** Decides what to reply. Depends on nothing else. */
     static GateDecision of(Situation now) {
         if (now.isInstalling()) {
             return new Wait(-1);
         }
-        if (now.first() == 0 && Math.min(now.applied(), now.durable()) < 0) {
-            // A new member, and the leader has the whole log. Some state machines begin with 0 as the last applied
-            // entry.
-            return new Install(0);
+        if (now.first() == 0 && now.durable() < 0) {
+            return new Install(0); // A new member, and the leader has the whole log.
         }
-        if (now.applied() >= now.first()) {
-            return now.durable() >= now.first() ? new Continue(now.durable()) : new Wait(-1);
+        if (now.durable() >= now.first()) {
+            return new Continue(now.durable());
         }
-        if (now.ready() > now.applied() && now.ready() >= now.first() - 1) {
+        if (now.ready() > now.durable() && now.ready() >= now.first() - 1) {
             return new Install(now.ready() + 1);
         }
-        if (now.applied() == now.first() - 1 && now.durable() < now.applied()) {
-            return new Wait(-1);
-        }
-        if (now.applied() == now.first() - 1) {
+        if (now.durable() == now.first() - 1) {
             // Usually the log goes on right here. If not, Ratis 3.3.0 asks forever (RATIS-2500), and only a newer
             // snapshot helps.
-            return now.isRepeated() ? new Wait(now.first()) : new Continue(now.applied());
+            return now.isRepeated() ? new Wait(now.first()) : new Continue(now.durable());
         }
         return new Wait(now.first() - 1);
     }

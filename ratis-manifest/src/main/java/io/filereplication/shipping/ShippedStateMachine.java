@@ -96,7 +96,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
 
     private record Opened(RaftServer server, Path files, Installation installation, SnapshotParts parts) {}
 
-    private record Asked(long first, long applied) {}
+    private record Asked(long first, long durable) {}
 
     /** The index of the installed snapshot, and the group's last committed entry at the last look, or {@link Long#MAX_VALUE}. */
     private record CatchUp(long installed, long committed) {}
@@ -210,20 +210,9 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         if (now == null || division == null) {
             return new GateDecision.Wait(-1);
         }
-        RaftLog log = division.getRaftLog();
         SnapshotDownload download = now.parts().download();
-        Situation situation =
-                situation(request.getNotification().getFirstAvailableTermIndex().getIndex(), log, download);
-        GateDecision decision = GateDecision.of(situation);
-        TermIndex ready = downloaded();
-        if (decision instanceof GateDecision.Install
-                && ready != null
-                && ready.equals(log.getTermIndex(ready.getIndex()))) {
-            // The log has all entries up to the snapshot, so it can go on without it.
-            decision = situation.durable() >= ready.getIndex() || log.getFlushIndex() >= ready.getIndex()
-                    ? new GateDecision.Continue(ready.getIndex())
-                    : new GateDecision.Wait(-1);
-        }
+        long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
+        GateDecision decision = GateDecision.of(situation(first, division.getRaftLog(), download));
         // A former leader would take an index in the reply as a confirmation of its own entries, and commit them.
         // The term is read after the log. Ratis tells that leader the new term with the next heartbeat.
         if (request.getLeaderTerm() < division.getInfo().getCurrentTerm()) {
@@ -237,24 +226,31 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     }
 
     private Situation situation(long first, RaftLog log, SnapshotDownload download) {
-        long snapshot = latest();
-        long applied = Math.max(applied(), snapshot);
-        long durable = Math.max(snapshot, Math.min(log.getLastCommittedIndex(), log.getFlushIndex()));
+        TermIndex ready = downloaded();
+        if (ready != null && ready.equals(log.getTermIndex(ready.getIndex()))) {
+            // The log has all entries of the snapshot, which proves that they are committed. An installation would
+            // close the group.
+            log.updateCommitIndex(ready.getIndex(), ready.getTerm(), false);
+            ready = null;
+        }
+        long durable = durable(log);
         Asked before = asked;
-        Asked present = new Asked(first, applied);
+        Asked present = new Asked(first, durable);
         // The next question after a repeated one counts as the first again. If only a reply was lost, the log goes on
         // right here, and an idle group never has a newer snapshot.
         asked = present.equals(before) ? null : present;
-        boolean isInstalling = installing != null;
-        ifNotInstalling(() -> download.forgetUpTo(applied));
-        SnapshotId ready = download.ready();
+        ifNotInstalling(() -> download.forgetUpTo(durable));
         return new Situation(
                 first,
-                applied,
                 durable,
-                ready == null ? RaftLog.INVALID_LOG_INDEX : ready.index(),
-                isInstalling,
+                ready == null ? RaftLog.INVALID_LOG_INDEX : ready.getIndex(),
+                installing != null,
                 present.equals(before));
+    }
+
+    /** The last committed entry that is on this disk, in the log or in a snapshot, or -1. */
+    private long durable(RaftLog log) {
+        return Math.max(latest(), Math.min(log.getLastCommittedIndex(), log.getFlushIndex()));
     }
 
     /** Changes the download, but never while its files are being installed. Another leader may ask meanwhile, on another thread. */
@@ -457,7 +453,11 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private void look() {
         Opened now = opened();
         now.parts().scheduler().schedule(LOOK, () -> now.parts().scheduler().executeSoon(this::look));
-        ifNotInstalling(() -> now.parts().download().forgetUpTo(applied()));
+        RaftServer.Division division = installing == null ? division(now.server()) : null;
+        if (division != null) {
+            long durable = durable(division.getRaftLog());
+            ifNotInstalling(() -> now.parts().download().forgetUpTo(durable));
+        }
         renewLease(now);
         offerSoon();
     }

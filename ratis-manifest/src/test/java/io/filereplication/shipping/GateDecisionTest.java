@@ -14,60 +14,50 @@ class GateDecisionTest {
 
     @Test
     void aNewMemberTakesTheWholeLogIfThereIsOne() {
-        assertThat(decide(0, NONE, NONE, NONE)).isEqualTo(new Install(0));
-        assertThat(decide(0, 0, NONE, NONE))
-                .as("a state machine that counts from 0")
-                .isEqualTo(new Install(0));
+        assertThat(decide(0, NONE, NONE)).isEqualTo(new Install(0));
     }
 
     @Test
     void aNewMemberFetchesASnapshotThatTheLogContinues() {
-        assertThat(decide(100, NONE, NONE, NONE)).isEqualTo(new Wait(99));
+        assertThat(decide(100, NONE, NONE)).isEqualTo(new Wait(99));
     }
 
     @Test
     void aDownloadedSnapshotIsInstalledIfTheLogContinuesIt() {
-        assertThat(decide(100, 20, 20, 99)).isEqualTo(new Install(100));
-        assertThat(decide(100, 20, 20, 250)).isEqualTo(new Install(251));
-        assertThat(decide(100, NONE, NONE, 99)).isEqualTo(new Install(100));
+        assertThat(decide(100, 20, 99)).isEqualTo(new Install(100));
+        assertThat(decide(100, 20, 250)).isEqualTo(new Install(251));
+        assertThat(decide(100, NONE, 99)).isEqualTo(new Install(100));
     }
 
     @Test
     void aDownloadedSnapshotThatBecameTooOldIsReplaced() {
-        assertThat(decide(100, 20, 20, 98)).isEqualTo(new Wait(99));
+        assertThat(decide(100, 20, 98)).isEqualTo(new Wait(99));
     }
 
     @Test
     void aFollowerThatHasTheFirstEntryNeedsNoSnapshot() {
-        assertThat(decide(100, 100, 130, NONE)).isEqualTo(new Continue(130));
-        assertThat(decide(0, 5, 8, NONE)).isEqualTo(new Continue(8));
-        assertThat(decide(100, 300, 300, 250)).as("an old download").isEqualTo(new Continue(300));
-    }
-
-    /** The leader counts the named entry for its majority, so the entry must be on the disk. */
-    @Test
-    void anEntryIsNamedOnlyWhenItIsOnTheDisk() {
-        assertThat(decide(100, 100, 99, NONE)).isEqualTo(new Wait(NONE));
-        assertThat(decide(100, 99, 98, NONE)).isEqualTo(new Wait(NONE));
+        assertThat(decide(100, 130, NONE)).isEqualTo(new Continue(130));
+        assertThat(decide(0, 8, NONE)).isEqualTo(new Continue(8));
+        assertThat(decide(100, 300, 250)).as("an old download").isEqualTo(new Continue(300));
     }
 
     /** After a rolling restart, Ratis 3.3.0 asks forever for a snapshot that the follower has. */
     @Test
     void aRepeatedQuestionForTheNextEntryNeedsANewerSnapshot() {
-        assertThat(decide(100, 99, 99, NONE)).isEqualTo(new Continue(99));
-        assertThat(GateDecision.of(new Situation(100, 99, 99, NONE, false, true)))
+        assertThat(decide(100, 99, NONE)).isEqualTo(new Continue(99));
+        assertThat(GateDecision.of(new Situation(100, 99, NONE, false, true)))
                 .isEqualTo(new Wait(100));
-        assertThat(GateDecision.of(new Situation(100, 99, 99, 140, false, true)))
+        assertThat(GateDecision.of(new Situation(100, 99, 140, false, true)))
                 .isEqualTo(new Install(141));
     }
 
     @Test
     void nothingIsDecidedWhileASnapshotIsLoaded() {
-        assertThat(GateDecision.of(new Situation(100, 20, 20, 140, true, false)))
+        assertThat(GateDecision.of(new Situation(100, 20, 140, true, false)))
                 .isEqualTo(new Wait(NONE));
     }
 
-    private static GateDecision decide(long first, long applied, long durable, long ready) {
-        return GateDecision.of(new Situation(first, applied, durable, ready, false, false));
+    private static GateDecision decide(long first, long durable, long ready) {
+        return GateDecision.of(new Situation(first, durable, ready, false, false));
     }
 }

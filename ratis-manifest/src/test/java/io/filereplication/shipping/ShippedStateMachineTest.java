@@ -83,6 +83,8 @@ class ShippedStateMachineTest {
     /** This member's commit index, if it is beyond the applied entries. */
     private long logCommitted = -1;
 
+    private long logFlushed = Long.MAX_VALUE;
+
     private final List<SnapshotId> leases = new ArrayList<>();
     private RaftStorage storage;
     private Counter own;
@@ -165,7 +167,7 @@ class ShippedStateMachineTest {
                 logCommitted = logEnd.getIndex();
                 yield true;
             }
-            default -> Long.MAX_VALUE; // all entries are on the disk
+            default -> logFlushed;
         });
         RaftServer.Division division = fake(RaftServer.Division.class, method -> switch (method) {
             case "getCommitInfos" ->
@@ -316,6 +318,21 @@ class ShippedStateMachineTest {
 
         assertThat(ask(100)).isEqualTo(new GateDecision.Continue(130));
         assertThat(download.isNeeded()).isFalse();
+    }
+
+    /** The leader counts the named entry for its majority. */
+    @Test
+    void anEntryIsNamedOnlyWhenItIsOnTheDisk() throws Exception {
+        own.applied(100);
+        logFlushed = 98;
+        logEnd = TermIndex.valueOf(1, 100);
+        offer(100);
+
+        assertThat(ask(100)).isInstanceOf(GateDecision.Wait.class);
+        scheduler.runAll();
+        assertThat(ask(100)).isInstanceOf(GateDecision.Wait.class);
+        logFlushed = 100;
+        assertThat(ask(100)).isEqualTo(new GateDecision.Continue(100));
     }
 
     /** The leader's log begins at 1 if the first term had only one entry. */
