@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +28,7 @@ import org.slf4j.LoggerFactory;
  *
  * <pre>
  *   .filereplication/downloaded/       a whole snapshot, which waits for the leader's next question
+ *   current/raft-meta.conf             gets the leader's members
  *   .filereplication/installing        its term and index, written before Ratis hears of the snapshot
  *   sm/         moves to .filereplication/replaced/
  *   downloaded/ moves to sm/           the state machine loads it, and Ratis deletes its old log in the background
@@ -41,6 +43,8 @@ import org.slf4j.LoggerFactory;
  */
 final class Installation {
     private static final Logger LOG = LoggerFactory.getLogger(Installation.class);
+    private static final String CONFIGURATION = "raft-meta.conf";
+    private static final String INSTALLING = "installing";
     private static final String DISCARDED = "discarded-";
     private static final Pattern LOG_FILE = Pattern.compile("log_(?:inprogress_)?(\\d+).*");
 
@@ -60,7 +64,7 @@ final class Installation {
         this.directory = directory;
         this.downloaded = downloadedIn(directory);
         this.replaced = directory.resolve("replaced");
-        this.installing = directory.resolve("installing");
+        this.installing = directory.resolve(INSTALLING);
         this.installed = directory.resolve("installed");
         this.log = log;
     }
@@ -95,19 +99,28 @@ final class Installation {
         }
     }
 
-    /** Decides that the downloaded snapshot will be installed. Durable on return. Ratis waits meanwhile, for three small writes. */
-    void begin(SnapshotId snapshot) throws IOException {
-        Path written = directory.resolve("installing.new");
-        Files.writeString(written, snapshot.toString(), StandardCharsets.US_ASCII);
-        makeDurable(written);
+    /**
+     * Decides that the downloaded snapshot will be installed. Durable on return. Ratis waits meanwhile, for two small files.
+     *
+     * @param configuration the leader's members. The entry that named them may be inside the snapshot, and Ratis 3.3.0 stores them only
+     *     after the state machine has paused
+     */
+    void begin(SnapshotId snapshot, LogEntryProto configuration) throws IOException {
+        replace(storage.getStorageDir().getCurrentDir().toPath(), CONFIGURATION, configuration.toByteArray());
         try {
-            Files.move(written, installing, StandardCopyOption.ATOMIC_MOVE);
-            makeDurable(directory);
+            replace(directory, INSTALLING, snapshot.toString().getBytes(StandardCharsets.US_ASCII));
         } catch (IOException e) {
             // Otherwise the next start would install a snapshot that the state machine has passed by then.
             Files.deleteIfExists(installing);
             throw e;
         }
+    }
+
+    private static void replace(Path in, String name, byte[] content) throws IOException {
+        Path written = Files.write(in.resolve(name + ".new"), content);
+        makeDurable(written);
+        Files.move(written, in.resolve(name), StandardCopyOption.ATOMIC_MOVE);
+        makeDurable(in);
     }
 
     /** Gives the downloaded files to the state machine. Does nothing if it has them already. */

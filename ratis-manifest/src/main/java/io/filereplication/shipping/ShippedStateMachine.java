@@ -80,6 +80,8 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private volatile boolean isClosed;
     /** The question of the leader that was answered last. */
     private volatile @Nullable Asked asked;
+    /** The leader's members, from its last question. Ratis does not pass them to {@link #notifyInstallSnapshotFromLeader}. */
+    private volatile LogEntryProto configuration = LogEntryProto.getDefaultInstance();
 
     /** The last snapshot of {@link #own}. Only the updater thread uses this field and the next two, except before it starts. */
     private long taken = RaftLog.INVALID_LOG_INDEX;
@@ -218,8 +220,9 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         if (request.getLeaderTerm() < division.getInfo().getCurrentTerm()) {
             return new GateDecision.Wait(-1);
         }
+        configuration = request.getLastRaftConfigurationLogEntryProto();
         if (decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
-            now.parts().members().accept(members(request));
+            now.parts().members().accept(members(configuration));
             ifNotInstalling(() -> download.need(wait.least()));
         }
         return decision;
@@ -271,9 +274,8 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         }
     }
 
-    private static List<RaftPeer> members(InstallSnapshotRequestProto request) {
-        RaftConfigurationProto named =
-                request.getLastRaftConfigurationLogEntryProto().getConfigurationEntry();
+    private static List<RaftPeer> members(LogEntryProto configuration) {
+        RaftConfigurationProto named = configuration.getConfigurationEntry();
         return Stream.concat(named.getPeersList().stream(), named.getListenersList().stream())
                 .map(ProtoUtils::toRaftPeer)
                 .toList();
@@ -304,7 +306,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
             installing = ready;
         }
         try {
-            now.installation().begin(ready);
+            now.installation().begin(ready, configuration);
         } catch (IOException e) {
             now.parts().log().failure(LOG, "cannot begin to install snapshot {}: {}", ready, e.toString());
             installing = null;

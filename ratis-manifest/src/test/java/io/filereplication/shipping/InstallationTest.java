@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.UUID;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.util.SizeInBytes;
@@ -22,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Leaves the directories as a process does that was killed, and goes on as the next start does. */
 class InstallationTest {
     private static final SnapshotId SNAPSHOT = new SnapshotId(3, 120);
+    private static final LogEntryProto MEMBERS = LogEntryProto.getDefaultInstance();
 
     @TempDir
     Path root;
@@ -73,7 +75,7 @@ class InstallationTest {
 
     @Test
     void killedBeforeTheFilesAreExchanged() throws IOException {
-        installation().begin(SNAPSHOT);
+        installation().begin(SNAPSHOT, MEMBERS);
 
         assertFinishes();
     }
@@ -81,7 +83,7 @@ class InstallationTest {
     @Test
     void killedBetweenTheTwoRenames() throws IOException {
         Installation killed = installation();
-        killed.begin(SNAPSHOT);
+        killed.begin(SNAPSHOT, MEMBERS);
         Files.move(own, killed.replaced());
 
         assertFinishes();
@@ -91,7 +93,7 @@ class InstallationTest {
     @Test
     void killedBetweenTheTwoRenamesAndTheDirectoryWasMadeAgain() throws IOException {
         Installation killed = installation();
-        killed.begin(SNAPSHOT);
+        killed.begin(SNAPSHOT, MEMBERS);
         Files.move(own, killed.replaced());
         Files.createDirectory(own);
 
@@ -101,7 +103,7 @@ class InstallationTest {
     @Test
     void killedAfterTheFilesAreExchanged() throws IOException {
         Installation killed = installation();
-        killed.begin(SNAPSHOT);
+        killed.begin(SNAPSHOT, MEMBERS);
         killed.exchange();
 
         assertFinishes();
@@ -126,7 +128,7 @@ class InstallationTest {
         Installation installation = installation();
         for (String text : new String[] {"new", "newer", "newest"}) {
             write(Installation.downloadedIn(directory), text);
-            installation.begin(SNAPSHOT);
+            installation.begin(SNAPSHOT, MEMBERS);
             installation.exchange();
             installation.loaded();
             assertThat(state()).isEqualTo(text);
@@ -149,7 +151,7 @@ class InstallationTest {
     @Test
     void filesThatSomebodyElseMadeAreNotDeleted() throws IOException {
         Installation killed = installation();
-        killed.begin(SNAPSHOT);
+        killed.begin(SNAPSHOT, MEMBERS);
         Files.move(own, killed.replaced());
         write(own, "of another program");
 
@@ -164,7 +166,7 @@ class InstallationTest {
             Files.writeString(log.resolve(name), "RaftLog1 and entries");
         }
         Installation killed = installation();
-        killed.begin(SNAPSHOT);
+        killed.begin(SNAPSHOT, MEMBERS);
         killed.exchange();
         killed.loaded();
 
