@@ -72,6 +72,12 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     /** The snapshot that Ratis was told to install, until the state machine has loaded it. Written under the lock of this object. */
     private volatile @Nullable SnapshotId installing;
 
+    /**
+     * Snapshots from this index on are being written, or have failed. They are not offered, although the state machine may name them:
+     * {@code SimpleStateMachineStorage} names any file that it finds, until it knows a snapshot.
+     */
+    private volatile long unfinished = Long.MAX_VALUE;
+
     private volatile @Nullable SnapshotId offered;
     /** The last snapshot that could not be offered. Each attempt hashes its files. */
     private volatile @Nullable SnapshotId failed;
@@ -413,7 +419,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     @Override
     public long takeSnapshot() throws IOException {
         updater = Thread.currentThread();
-        long index = isAskedAgain ? taken : own.takeSnapshot();
+        long index = isAskedAgain ? taken : takeOwnSnapshot();
         isAskedAgain = false;
         offerSoon();
         if (index < 0) {
@@ -423,6 +429,13 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         // The entry itself stays too, because the leader names it when it sends the next one.
         told = Math.max(told, Math.min(taken, leastNeeded() - 1));
         return told;
+    }
+
+    private long takeOwnSnapshot() throws IOException {
+        unfinished = Math.min(unfinished, applied());
+        long index = own.takeSnapshot();
+        unfinished = Long.MAX_VALUE;
+        return index;
     }
 
     private long leastNeeded() {
@@ -466,7 +479,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
 
     private void offerSoon() {
         SnapshotInfo info = installing == null ? own.getLatestSnapshot() : null;
-        if (info == null || info.getIndex() < 0) {
+        if (info == null || info.getIndex() < 0 || info.getIndex() >= unfinished) {
             return;
         }
         SnapshotId id = new SnapshotId(info.getTerm(), info.getIndex());
