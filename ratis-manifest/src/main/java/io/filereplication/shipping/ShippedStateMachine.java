@@ -11,8 +11,9 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
@@ -39,6 +40,7 @@ import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -494,11 +496,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private void offer(SnapshotId id, SnapshotInfo info) {
         Opened now = opened();
         try {
-            List<OwnFile> files = new ArrayList<>();
-            for (FileInfo file : info.getFiles()) {
-                files.add(ownFile(file, now.files()));
-            }
-            now.parts().store().add(id, files);
+            now.parts().store().add(id, ownFiles(info, now.files()));
             offered = id;
         } catch (StorageException e) {
             failed = id;
@@ -512,6 +510,21 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         } finally {
             isOffering.set(false);
         }
+    }
+
+    /** Ratis leaves a {@code .md5} file beside each installed file. So a state machine may need one that it writes, but does not name. */
+    private static List<OwnFile> ownFiles(SnapshotInfo info, Path directory) throws StorageException {
+        Map<String, OwnFile> files = new LinkedHashMap<>();
+        for (FileInfo file : info.getFiles()) {
+            OwnFile named = ownFile(file, directory);
+            files.put(named.name(), named);
+            Path md5 = Path.of(named.path() + MD5FileUtil.MD5_SUFFIX);
+            if (named.md5() == null && Files.isRegularFile(md5)) {
+                String name = named.name() + MD5FileUtil.MD5_SUFFIX;
+                files.putIfAbsent(name, new OwnFile(name, md5, null));
+            }
+        }
+        return List.copyOf(files.values());
     }
 
     private static OwnFile ownFile(FileInfo file, Path directory) throws StorageException {
