@@ -4,9 +4,11 @@ import static io.filereplication.snapshots.SnapshotCluster.SLOWLY;
 import static io.filereplication.snapshots.SnapshotCluster.SLOW_BYTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.client.api.GroupManagementApi;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -98,6 +100,52 @@ class SnapshotDownloadIT {
             cluster.writer().write(5);
             cluster.assertNothingLost();
         }
+    }
+
+    /** In Ratis 3.3.0, a state machine whose download throws is never asked again. */
+    @Test
+    void aDownloadThatTheDiskRefusesSaysSoAndGoesOnLater() throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
+            SnapshotMember away = downloadingMember(cluster);
+            cluster.await("the source is named", () -> away.download(cluster.id())
+                    .matches("receives snapshot \\d+_\\d+ from n\\d: \\d of 3 MB are here.*"));
+            Path files = away.directory().resolve(cluster.id().getUuid() + "/.filereplication/files");
+            Path hidden = Files.move(files, directory.resolve("hidden"));
+            away.limitDownloads(OptionalLong.empty());
+            cluster.await("the failure is named", () -> away.download(cluster.id())
+                    .contains("Cannot store snapshot"));
+
+            Files.move(hidden, files);
+
+            cluster.assertNothingLost();
+        }
+    }
+
+    @Test
+    void aGroupThatIsRemovedDuringADownloadLeavesNothingAndCanBeAddedAgain() throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
+            SnapshotMember away = downloadingMember(cluster);
+            GroupManagementApi groups =
+                    cluster.writer().client().getGroupManagementApi(away.peer().getId());
+
+            assertThat(groups.remove(cluster.id(), true, false).isSuccess()).isTrue();
+
+            assertThat(away.directory()).isEmptyDirectory();
+            assertThat(away.needsSnapshot(cluster.id())).isFalse();
+            away.limitDownloads(OptionalLong.empty());
+            assertThat(groups.add(cluster.group()).isSuccess()).isTrue();
+            cluster.assertNothingLost();
+        }
+    }
+
+    /** Starts the cluster, and returns a member in the middle of a download that stands still until its limit is removed. */
+    private static SnapshotMember downloadingMember(SnapshotCluster cluster) throws Exception {
+        cluster.start(3, member -> member.controls.changingBytes = SLOW_BYTES);
+        SnapshotMember away = cluster.followerThatNeedsASnapshot();
+        away.limitDownloads(OptionalLong.of(10_000));
+        away.start(cluster.group());
+        cluster.await("the download begins", away::isDownloading);
+        return away;
     }
 
     /** The members that have the snapshot go away in the middle of the download, one after the other. */

@@ -195,6 +195,11 @@ final class SnapshotMember implements AutoCloseable {
         return plugin.snapshotDownload(group).isPresent();
     }
 
+    /** The state of the download in words; empty if there is none. */
+    String download(RaftGroupId group) {
+        return plugin.snapshotDownload(group).map(Object::toString).orElse("");
+    }
+
     /** Some bytes of a snapshot's file are here, but not all of them. */
     boolean isDownloading() throws IOException {
         try (Stream<Path> files = Files.walk(directory)) {

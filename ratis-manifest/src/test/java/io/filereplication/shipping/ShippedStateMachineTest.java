@@ -572,6 +572,23 @@ class ShippedStateMachineTest {
         assertThat(leasesOfNextSeconds()).containsOnly(20L);
     }
 
+    @Test
+    void ratisHearsOfNoSnapshotWhileTheInstallationCannotBeNoted() throws Exception {
+        Path inTheWay = Files.createDirectory(root.resolve("raft/.filereplication/installing.new"));
+        offer(20);
+        ask(20);
+        scheduler.runAll();
+
+        assertThat(machine.notifyInstallSnapshotFromLeader(
+                        RoleInfoProto.getDefaultInstance(), TermIndex.valueOf(1, 21)))
+                .isCompletedWithValue(null);
+        assertThat(machine.getLatestSnapshot()).isNull();
+
+        Files.delete(inTheWay);
+        install(20);
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+    }
+
     /** Ratis compares the term of the next entry's predecessor with this one. */
     @Test
     void aSnapshotThatIsLoadedWithAnotherTermStopsTheGroup() throws Exception {
