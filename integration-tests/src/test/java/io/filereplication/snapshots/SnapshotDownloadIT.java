@@ -107,13 +107,15 @@ class SnapshotDownloadIT {
     void aDownloadThatTheDiskRefusesSaysSoAndGoesOnLater() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
-            cluster.await("the source is named", () -> away.download(cluster.id())
-                    .matches("receives snapshot \\d+_\\d+ from n\\d: \\d of 3 MB are here.*"));
+            cluster.await(
+                    "the source is named",
+                    () -> away.download(cluster.id())
+                            .matches("receives snapshot \\d+_\\d+ from n\\d: \\d of 3 MB are here.*"));
             Path files = away.directory().resolve(cluster.id().getUuid() + "/.filereplication/files");
             Path hidden = Files.move(files, directory.resolve("hidden"));
             away.limitDownloads(OptionalLong.empty());
-            cluster.await("the failure is named", () -> away.download(cluster.id())
-                    .contains("Cannot store snapshot"));
+            cluster.await(
+                    "the failure is named", () -> away.download(cluster.id()).contains("Cannot store snapshot"));
 
             Files.move(hidden, files);
 

@@ -45,16 +45,13 @@ class GateDecisionTest {
     @Test
     void aRepeatedQuestionForTheNextEntryNeedsANewerSnapshot() {
         assertThat(decide(100, 99, NONE)).isEqualTo(new Continue(99));
-        assertThat(GateDecision.of(new Situation(100, 99, NONE, false, true)))
-                .isEqualTo(new Wait(100));
-        assertThat(GateDecision.of(new Situation(100, 99, 140, false, true)))
-                .isEqualTo(new Install(141));
+        assertThat(GateDecision.of(new Situation(100, 99, NONE, false, true))).isEqualTo(new Wait(100));
+        assertThat(GateDecision.of(new Situation(100, 99, 140, false, true))).isEqualTo(new Install(141));
     }
 
     @Test
     void nothingIsDecidedWhileASnapshotIsLoaded() {
-        assertThat(GateDecision.of(new Situation(100, 20, 140, true, false)))
-                .isEqualTo(new Wait(NONE));
+        assertThat(GateDecision.of(new Situation(100, 20, 140, true, false))).isEqualTo(new Wait(NONE));
     }
 
     private static GateDecision decide(long first, long durable, long ready) {

@@ -251,8 +251,8 @@ class ShippedStateMachineTest {
                 .setLeaderTerm(1)
                 .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()
                         .setIndex(12)
-                        .setConfigurationEntry(RaftConfigurationProto.newBuilder()
-                                .addPeers(LEADER.getRaftPeerProto())))
+                        .setConfigurationEntry(
+                                RaftConfigurationProto.newBuilder().addPeers(LEADER.getRaftPeerProto())))
                 .setNotification(NotificationProto.newBuilder()
                         .setFirstAvailableTermIndex(TermIndex.valueOf(1, first).toProto()))
                 .build());
@@ -413,8 +413,8 @@ class ShippedStateMachineTest {
         download.need(20);
         scheduler.runAll();
 
-        File received = root.resolve("raft/.filereplication/downloaded/snapshot.1_20")
-                .toFile();
+        File received =
+                root.resolve("raft/.filereplication/downloaded/snapshot.1_20").toFile();
         assertThat(MD5FileUtil.readStoredMd5ForFile(received)).isEqualTo(MD5FileUtil.computeMd5ForFile(received));
     }
 
