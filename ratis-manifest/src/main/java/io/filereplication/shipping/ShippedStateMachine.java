@@ -11,8 +11,9 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
@@ -39,6 +40,7 @@ import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -72,6 +74,12 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     /** The snapshot that Ratis was told to install, until the state machine has loaded it. Written under the lock of this object. */
     private volatile @Nullable SnapshotId installing;
 
+    /**
+     * Snapshots from this index on are being written, or have failed. They are not offered, although the state machine may name them:
+     * {@code SimpleStateMachineStorage} names any file that it finds, until it knows a snapshot.
+     */
+    private volatile long unfinished = Long.MAX_VALUE;
+
     private volatile @Nullable SnapshotId offered;
     /** The last snapshot that could not be offered. Each attempt hashes its files. */
     private volatile @Nullable SnapshotId failed;
@@ -80,6 +88,8 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private volatile boolean isClosed;
     /** The question of the leader that was answered last. */
     private volatile @Nullable Asked asked;
+    /** The leader's members, from its last question. Ratis does not pass them to {@link #notifyInstallSnapshotFromLeader}. */
+    private volatile LogEntryProto configuration = LogEntryProto.getDefaultInstance();
 
     /** The last snapshot of {@link #own}. Only the updater thread uses this field and the next two, except before it starts. */
     private long taken = RaftLog.INVALID_LOG_INDEX;
@@ -96,7 +106,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
 
     private record Opened(RaftServer server, Path files, Installation installation, SnapshotParts parts) {}
 
-    private record Asked(long first, long applied) {}
+    private record Asked(long first, long durable) {}
 
     /** The index of the installed snapshot, and the group's last committed entry at the last look, or {@link Long#MAX_VALUE}. */
     private record CatchUp(long installed, long committed) {}
@@ -210,51 +220,48 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         if (now == null || division == null) {
             return new GateDecision.Wait(-1);
         }
-        RaftLog log = division.getRaftLog();
         SnapshotDownload download = now.parts().download();
-        Situation situation =
-                situation(request.getNotification().getFirstAvailableTermIndex().getIndex(), log, download);
-        GateDecision decision = GateDecision.of(situation);
-        TermIndex ready = downloaded();
-        if (decision instanceof GateDecision.Install
-                && ready != null
-                && ready.equals(log.getTermIndex(ready.getIndex()))) {
-            // The log has all entries up to the snapshot, so it can go on without it.
-            decision = situation.durable() >= ready.getIndex() || log.getFlushIndex() >= ready.getIndex()
-                    ? new GateDecision.Continue(ready.getIndex())
-                    : new GateDecision.Wait(-1);
-        }
+        long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
+        GateDecision decision = GateDecision.of(situation(first, division.getRaftLog(), download));
         // A former leader would take an index in the reply as a confirmation of its own entries, and commit them.
         // The term is read after the log. Ratis tells that leader the new term with the next heartbeat.
         if (request.getLeaderTerm() < division.getInfo().getCurrentTerm()) {
             return new GateDecision.Wait(-1);
         }
+        configuration = request.getLastRaftConfigurationLogEntryProto();
         if (decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
-            now.parts().members().accept(members(request));
+            now.parts().members().accept(members(configuration));
             ifNotInstalling(() -> download.need(wait.least()));
         }
         return decision;
     }
 
     private Situation situation(long first, RaftLog log, SnapshotDownload download) {
-        long snapshot = latest();
-        long applied = Math.max(applied(), snapshot);
-        long durable = Math.max(snapshot, Math.min(log.getLastCommittedIndex(), log.getFlushIndex()));
+        TermIndex ready = downloaded();
+        if (ready != null && ready.equals(log.getTermIndex(ready.getIndex()))) {
+            // The log has all entries of the snapshot, which proves that they are committed. An installation would
+            // close the group.
+            log.updateCommitIndex(ready.getIndex(), ready.getTerm(), false);
+            ready = null;
+        }
+        long durable = durable(log);
         Asked before = asked;
-        Asked present = new Asked(first, applied);
+        Asked present = new Asked(first, durable);
         // The next question after a repeated one counts as the first again. If only a reply was lost, the log goes on
         // right here, and an idle group never has a newer snapshot.
         asked = present.equals(before) ? null : present;
-        boolean isInstalling = installing != null;
-        ifNotInstalling(() -> download.forgetUpTo(applied));
-        SnapshotId ready = download.ready();
+        ifNotInstalling(() -> download.forgetUpTo(durable));
         return new Situation(
                 first,
-                applied,
                 durable,
-                ready == null ? RaftLog.INVALID_LOG_INDEX : ready.index(),
-                isInstalling,
+                ready == null ? RaftLog.INVALID_LOG_INDEX : ready.getIndex(),
+                installing != null,
                 present.equals(before));
+    }
+
+    /** The last committed entry that is on this disk, in the log or in a snapshot, or -1. */
+    private long durable(RaftLog log) {
+        return Math.max(latest(), Math.min(log.getLastCommittedIndex(), log.getFlushIndex()));
     }
 
     /** Changes the download, but never while its files are being installed. Another leader may ask meanwhile, on another thread. */
@@ -275,9 +282,8 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         }
     }
 
-    private static List<RaftPeer> members(InstallSnapshotRequestProto request) {
-        RaftConfigurationProto named =
-                request.getLastRaftConfigurationLogEntryProto().getConfigurationEntry();
+    private static List<RaftPeer> members(LogEntryProto configuration) {
+        RaftConfigurationProto named = configuration.getConfigurationEntry();
         return Stream.concat(named.getPeersList().stream(), named.getListenersList().stream())
                 .map(ProtoUtils::toRaftPeer)
                 .toList();
@@ -308,7 +314,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
             installing = ready;
         }
         try {
-            now.installation().begin(ready);
+            now.installation().begin(ready, configuration);
         } catch (IOException e) {
             now.parts().log().failure(LOG, "cannot begin to install snapshot {}: {}", ready, e.toString());
             installing = null;
@@ -415,7 +421,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     @Override
     public long takeSnapshot() throws IOException {
         updater = Thread.currentThread();
-        long index = isAskedAgain ? taken : own.takeSnapshot();
+        long index = isAskedAgain ? taken : takeOwnSnapshot();
         isAskedAgain = false;
         offerSoon();
         if (index < 0) {
@@ -425,6 +431,13 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         // The entry itself stays too, because the leader names it when it sends the next one.
         told = Math.max(told, Math.min(taken, leastNeeded() - 1));
         return told;
+    }
+
+    private long takeOwnSnapshot() throws IOException {
+        unfinished = Math.min(unfinished, applied());
+        long index = own.takeSnapshot();
+        unfinished = Long.MAX_VALUE;
+        return index;
     }
 
     private long leastNeeded() {
@@ -457,14 +470,18 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private void look() {
         Opened now = opened();
         now.parts().scheduler().schedule(LOOK, () -> now.parts().scheduler().executeSoon(this::look));
-        ifNotInstalling(() -> now.parts().download().forgetUpTo(applied()));
+        RaftServer.Division division = installing == null ? division(now.server()) : null;
+        if (division != null) {
+            long durable = durable(division.getRaftLog());
+            ifNotInstalling(() -> now.parts().download().forgetUpTo(durable));
+        }
         renewLease(now);
         offerSoon();
     }
 
     private void offerSoon() {
         SnapshotInfo info = installing == null ? own.getLatestSnapshot() : null;
-        if (info == null || info.getIndex() < 0) {
+        if (info == null || info.getIndex() < 0 || info.getIndex() >= unfinished) {
             return;
         }
         SnapshotId id = new SnapshotId(info.getTerm(), info.getIndex());
@@ -479,11 +496,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     private void offer(SnapshotId id, SnapshotInfo info) {
         Opened now = opened();
         try {
-            List<OwnFile> files = new ArrayList<>();
-            for (FileInfo file : info.getFiles()) {
-                files.add(ownFile(file, now.files()));
-            }
-            now.parts().store().add(id, files);
+            now.parts().store().add(id, ownFiles(info, now.files()));
             offered = id;
         } catch (StorageException e) {
             failed = id;
@@ -497,6 +510,21 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
         } finally {
             isOffering.set(false);
         }
+    }
+
+    /** Ratis leaves a {@code .md5} file beside each installed file. So a state machine may need one that it writes, but does not name. */
+    private static List<OwnFile> ownFiles(SnapshotInfo info, Path directory) throws StorageException {
+        Map<String, OwnFile> files = new LinkedHashMap<>();
+        for (FileInfo file : info.getFiles()) {
+            OwnFile named = ownFile(file, directory);
+            files.put(named.name(), named);
+            Path md5 = Path.of(named.path() + MD5FileUtil.MD5_SUFFIX);
+            if (named.md5() == null && Files.isRegularFile(md5)) {
+                String name = named.name() + MD5FileUtil.MD5_SUFFIX;
+                files.putIfAbsent(name, new OwnFile(name, md5, null));
+            }
+        }
+        return List.copyOf(files.values());
     }
 
     private static OwnFile ownFile(FileInfo file, Path directory) throws StorageException {
