@@ -92,7 +92,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         if (shipping == null) {
             return own;
         }
-        StateMachine shipped = shipping.ship(group, own);
+        StateMachine shipped = shipping.ship(group, own, parts == null ? List.of() : parts.addresses());
         SnapshotShipping.State state = shipping.state(group);
         if (parts != null && state != null) {
             parts.shipsSnapshots(state);

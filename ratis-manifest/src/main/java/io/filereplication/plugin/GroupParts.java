@@ -432,6 +432,11 @@ final class GroupParts implements AutoCloseable {
         return members.peers(role);
     }
 
+    /** See {@link GroupSettings#withAddresses}. */
+    List<RaftPeer> addresses() {
+        return List.copyOf(settings.addresses());
+    }
+
     Members members() {
         return statuses;
     }

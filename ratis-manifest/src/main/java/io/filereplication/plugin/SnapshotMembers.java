@@ -9,6 +9,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -30,13 +31,16 @@ final class SnapshotMembers implements Membership, DataStreamAddresses {
     private final NodeId self;
     private final RaftGroupId group;
     private final RaftServer server;
+    /** The addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the leader. */
+    private final List<RaftPeer> addresses;
     /** The members that a leader has named in its question for an installation. Newer than this node's configuration, which may be empty. */
     private volatile Collection<RaftPeer> named = List.of();
 
-    SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server) {
+    SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, List<RaftPeer> addresses) {
         this.self = self;
         this.group = group;
         this.server = server;
+        this.addresses = addresses;
     }
 
     void named(Collection<RaftPeer> members) {
@@ -58,12 +62,10 @@ final class SnapshotMembers implements Membership, DataStreamAddresses {
 
     @Override
     public @Nullable RaftPeer peer(NodeId id) {
-        for (RaftPeer peer : named) {
-            if (id(peer).equals(id)) {
-                return peer;
-            }
-        }
-        return peers().get(id);
+        return Stream.concat(addresses.stream(), named.stream())
+                .filter(peer -> id(peer).equals(id))
+                .findFirst()
+                .orElseGet(() -> peers().get(id));
     }
 
     /** Voters and listeners, and on the leader the nodes that it is adding. Empty if the server does not serve the group. */

@@ -24,6 +24,7 @@ import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.InstantSource;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
@@ -32,6 +33,7 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.StateMachine;
@@ -65,9 +67,9 @@ final class SnapshotShipping {
         this.hasFiles = hasFiles;
     }
 
-    /** Returns a state machine for Ratis that ships the snapshots of {@code own}. */
-    StateMachine ship(RaftGroupId id, StateMachine own) {
-        Group group = new Group(id, own);
+    /** Returns a state machine for Ratis that ships the snapshots of {@code own}. {@code addresses} win over the configuration. */
+    StateMachine ship(RaftGroupId id, StateMachine own, List<RaftPeer> addresses) {
+        Group group = new Group(id, own, addresses);
         groups.put(id, group);
         return group.machine;
     }
@@ -113,12 +115,14 @@ final class SnapshotShipping {
     /** One group, from the moment when Ratis asks for its state machine until Ratis closes this. */
     private final class Group implements State {
         private final RaftGroupId group;
+        private final List<RaftPeer> addresses;
         private final ShippedStateMachine machine;
         private volatile @Nullable SnapshotDownload download;
         private volatile @Nullable FileServer files;
 
-        Group(RaftGroupId group, StateMachine own) {
+        Group(RaftGroupId group, StateMachine own, List<RaftPeer> addresses) {
             this.group = group;
+            this.addresses = addresses;
             this.machine = new ShippedStateMachine(
                     own, group, this::open, RaftServerConfigKeys.Snapshot.autoTriggerThreshold(node.properties()));
         }
@@ -152,7 +156,7 @@ final class SnapshotShipping {
             try {
                 ThreadScheduler scheduler = closer.add(new ThreadScheduler(name, WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
-                SnapshotMembers members = new SnapshotMembers(self, group, server);
+                SnapshotMembers members = new SnapshotMembers(self, group, server, addresses);
                 SecureRandom random = new SecureRandom();
                 Credentials credentials = new Credentials(node.secrets(), node.clusterName(), id, self).ofSnapshots();
                 SnapshotStore store = closer.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
