@@ -30,6 +30,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -73,6 +74,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     private static final Duration INSPECTION = Duration.ofSeconds(30);
     /** Number of snapshots that are offered without a question for them. */
     private static final int OFFERED = 2;
+
+    /** The digests that the state machine has named for the files of its last snapshot, and that were right. */
+    private volatile Map<Sha256, String> checkedMd5s = Map.of();
 
     private final Disk disk;
     private final Path root;
@@ -296,9 +300,14 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 links.add(files.link(nameOf(file.path()), pin));
             }
             List<SnapshotFile> listed = new ArrayList<>();
+            Map<Sha256, String> md5s = new HashMap<>();
             for (int i = 0; i < own.size(); i++) {
                 Content content = files.identify(links.get(i), pin);
-                requireMd5(own.get(i), content);
+                String md5 = own.get(i).md5();
+                if (md5 != null) {
+                    requireMd5(own.get(i).path(), md5, content);
+                    md5s.put(content.sha256(), md5);
+                }
                 listed.add(new SnapshotFile(
                         own.get(i).name(),
                         content.sha256(),
@@ -306,6 +315,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                         own.get(i).md5()));
             }
             offer(SnapshotList.of(id, listed));
+            checkedMd5s = md5s;
         } catch (StorageException e) {
             throw new StorageException(e.kind(), "Snapshot " + id + " is not offered to members: " + e.getMessage(), e);
         } finally {
@@ -316,18 +326,20 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /** A damaged file must not spread: a state machine that checks the digest could not load the snapshot on any other member. */
-    private void requireMd5(OwnFile own, Content content) throws StorageException, InterruptedException {
-        String expected = own.md5();
-        if (expected == null) {
+    private void requireMd5(Path own, String expected, Content content) throws StorageException, InterruptedException {
+        if (expected.equals(checkedMd5s.get(content.sha256()))) {
             return;
         }
+        // An equal file may have taken its place since it was linked.
+        Content present = Objects.requireNonNullElse(
+                files.get(content.sha256(), content.stamp().sizeBytes()), content);
         MessageDigest digest = md5();
         ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
-        try (Disk.Reader in = disk.read(content.name())) {
+        try (Disk.Reader in = disk.read(present.name())) {
             long position = 0;
             for (int read = 0; in != null && read >= 0; read = in.read(buffer.clear(), position)) {
                 if (Thread.interrupted()) {
-                    throw new InterruptedException("Hashing " + own.path() + " was interrupted");
+                    throw new InterruptedException("Hashing " + own + " was interrupted");
                 }
                 digest.update(buffer.array(), 0, read);
                 position += read;
@@ -335,8 +347,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
         String found = HexFormat.of().formatHex(digest.digest());
         if (!found.equalsIgnoreCase(expected)) {
-            throw new StorageException(own.path() + " is damaged: its MD5 is " + found
-                    + ", but the state machine names " + expected + ". The next snapshot replaces it");
+            throw new StorageException(own + " is damaged: its MD5 is " + found + ", but the state machine names "
+                    + expected + ". The next snapshot replaces it");
         }
     }
 

@@ -123,7 +123,9 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertFailed(outcomes.get(4), FetchException.Kind.CHECKSUM_MISMATCH, 0);
         assertThat(outcomes.get(5)).isInstanceOf(FetchOutcome.NotStored.class);
         assertThat(outcomes.get(6)).isEqualTo(new FetchOutcome.Received(5_000));
-        assertThat(partialBytes(items.get(4))).as("stored bytes of the corrupt file").isEmpty();
+        assertThat(partialBytes(items.get(4)))
+                .as("stored bytes of the corrupt file")
+                .isEmpty();
     }
 
     /** Lesson 1: bytes that fail verification are never stored. */

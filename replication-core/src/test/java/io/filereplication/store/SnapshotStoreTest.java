@@ -206,6 +206,32 @@ final class SnapshotStoreTest {
         assertThat(offered()).containsExactly(id(10));
     }
 
+    private OwnFile abcWithMd5(String name) {
+        return new OwnFile(name, own(name, bytes("abc")).path(), "900150983cd24fb0d6963f7d28e17f72");
+    }
+
+    @Test
+    void theMd5OfAnUnchangedFileIsCheckedOnce() throws Exception {
+        OwnFile same = abcWithMd5("1.sst");
+        store.add(id(10), List.of(same));
+        disk.failReads(name -> name.startsWith(".filereplication/files"));
+
+        store.add(id(20), List.of(same));
+
+        assertThat(offered()).containsExactly(id(20), id(10));
+    }
+
+    @Test
+    void aKnownFileIsNotCalledDamagedBecauseANewOneIsEqual() throws Exception {
+        OwnFile known = abcWithMd5("1.sst");
+        store.add(id(10), List.of(known));
+        restart(disk.kill());
+
+        store.add(id(20), List.of(abcWithMd5("2.sst"), known));
+
+        assertThat(offered()).containsExactly(id(20), id(10));
+    }
+
     @Test
     void aFileThatVanishedIsReportedAndNothingChanges() throws Exception {
         OwnFile gone = own("gone", bytes("gone"));
