@@ -1,5 +1,7 @@
 package io.filereplication.metrics;
 
+import io.filereplication.snapshot.SnapshotDownload;
+import java.time.Duration;
 import java.util.List;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
@@ -23,6 +25,12 @@ public final class SnapshotMetrics implements AutoCloseable {
                     "Bytes that are missing of a snapshot that this node fetches, or 0",
                     "Page if it does not fall for minutes: the log says why",
                     Numbers::missingBytes),
+            new Definition(
+                    Metric.Kind.GAUGE,
+                    "snapshot_remaining_seconds",
+                    "Expected time until this node has the snapshot that it fetches; 0 if there is none, or no estimate",
+                    "",
+                    Numbers::remainingSeconds),
             new Definition(
                     Metric.Kind.COUNTER,
                     "snapshot_received_bytes",
@@ -67,10 +75,27 @@ public final class SnapshotMetrics implements AutoCloseable {
         }
     }
 
-    /** The present numbers of one group. All but the first only grow, and begin with the process. */
-    public record Numbers(long missingBytes, long receivedBytes, long sentBytes, long installations) {
+    /** The present numbers of one group. The first two are about the present download. The others only grow, and begin with the process. */
+    public record Numbers(
+            long missingBytes, long remainingSeconds, long receivedBytes, long sentBytes, long installations) {
         /** The numbers of a group whose snapshots Ratis transfers. */
         public static final Numbers NONE = new Numbers(0, 0, 0, 0);
+
+        /** Creates numbers without an expected time. */
+        public Numbers(long missingBytes, long receivedBytes, long sentBytes, long installations) {
+            this(missingBytes, 0, receivedBytes, sentBytes, installations);
+        }
+
+        /** These totals with the numbers of a download. */
+        public Numbers during(SnapshotDownload.Progress download) {
+            Duration remaining = download.remaining();
+            return new Numbers(
+                    download.totalBytes() - download.receivedBytes(),
+                    remaining == null ? 0 : remaining.toSeconds(),
+                    receivedBytes,
+                    sentBytes,
+                    installations);
+        }
     }
 
     /** Removes the metrics from Ratis's registries. Idempotent. */

@@ -134,10 +134,9 @@ final class SnapshotShipping {
             if (received == null || sent == null) {
                 return Numbers.NONE;
             }
-            long missing = download()
-                    .map(progress -> progress.totalBytes() - progress.receivedBytes())
-                    .orElse(0L);
-            return new Numbers(missing, received.receivedBytes(), sent.stats().bytes(), machine.installations());
+            Numbers totals =
+                    new Numbers(0, received.receivedBytes(), sent.stats().bytes(), machine.installations());
+            return download().map(totals::during).orElse(totals);
         }
 
         @Override

@@ -103,7 +103,10 @@ class ControlServerTest {
                 assertThat(greeting(path)).as("%s", server).isEqualTo(7);
                 Files.delete(path);
                 // The file exists before the server listens.
-                Awaitility.await().atMost(Duration.ofSeconds(60)).ignoreExceptions().until(() -> greeting(path) == 7);
+                Awaitility.await()
+                        .atMost(Duration.ofSeconds(60))
+                        .ignoreExceptions()
+                        .until(() -> greeting(path) == 7);
             }
             assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(path)))
                     .isEqualTo("rw-------");
