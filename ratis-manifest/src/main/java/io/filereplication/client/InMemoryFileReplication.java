@@ -305,7 +305,8 @@ public class InMemoryFileReplication implements FileReplication {
                 throw new ChangeRefusedException(
                         isConflict ? ChangeRefusedException.Reason.CONFLICT : ChangeRefusedException.Reason.INVALID,
                         isConflict
-                                ? "The change conflicts with registered files: " + before.values()
+                                ? "The change conflicts with registered files: one of " + paths(change)
+                                        + " is not as expected, or would be both a file and a directory"
                                 : "The change breaks a rule of the manifest",
                         before);
             }
@@ -333,12 +334,16 @@ public class InMemoryFileReplication implements FileReplication {
         return entries;
     }
 
-    private Map<FilePath, FileEntry> present(Change change) {
-        Map<FilePath, FileEntry> present = new LinkedHashMap<>();
+    private static List<FilePath> paths(Change change) {
         List<FilePath> paths = new ArrayList<>(
                 change.deletes().stream().map(Change.Delete::path).toList());
         change.puts().forEach(put -> paths.add(put.path()));
-        for (FilePath path : paths) {
+        return paths;
+    }
+
+    private Map<FilePath, FileEntry> present(Change change) {
+        Map<FilePath, FileEntry> present = new LinkedHashMap<>();
+        for (FilePath path : paths(change)) {
             FileEntry entry = get(path);
             if (entry != null) {
                 present.put(path, entry);

@@ -155,6 +155,7 @@ abstract class FileReplicationContract {
         FileEntry file = put("either/a", "text");
 
         assertThatThrownBy(() -> put("either/a/b", "text"))
+                .hasMessageContaining("either/a/b")
                 .isInstanceOfSatisfying(
                         ChangeRefusedException.class,
                         refused -> assertThat(refused.reason()).isEqualTo(ChangeRefusedException.Reason.CONFLICT));
