@@ -48,6 +48,9 @@ final class Commit {
 
     void put(String source, String path, Map<String, String> attributes) throws CommandFailure {
         if (!source.equals(STANDARD_INPUT)) {
+            if (Files.isDirectory(Path.of(source))) {
+                throw new CommandFailure(ExitCode.USAGE, source + " is a directory: name its files, or use 'put -r'");
+            }
             requireFile(Path.of(source));
         }
         sources.add(source);
@@ -74,7 +77,7 @@ final class Commit {
             throw new CommandFailure(ExitCode.USAGE, "There is no file " + source + ": name another");
         }
         if (Files.isDirectory(source)) {
-            throw new CommandFailure(ExitCode.USAGE, source + " is a directory: name its files");
+            throw new CommandFailure(ExitCode.USAGE, source + " is a directory: name a file");
         }
         if (!Files.isReadable(source)) {
             throw new CommandFailure(ExitCode.USAGE, "This user may not read " + source + ": name another file");

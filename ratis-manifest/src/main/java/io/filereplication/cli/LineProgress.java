@@ -27,7 +27,7 @@ final class LineProgress implements Progress {
         }
         lastAt = now;
         String of = total > 0 ? " of " + amount(total, bytes) : "";
-        err.println(task + ": " + amount(done, bytes) + of);
+        err.println(done == 0 && total == 0 ? task : task + ": " + amount(done, bytes) + of);
     }
 
     private static String amount(long amount, boolean bytes) {

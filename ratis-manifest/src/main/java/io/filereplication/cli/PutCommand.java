@@ -28,6 +28,7 @@ final class PutCommand extends ControlCommand {
     @Parameters(
             arity = "2..*",
             paramLabel = "SOURCE... PATH",
+            hideParamSyntax = true,
             description = {
                 "A file to copy ('-' is the standard input) and its path in the cluster, such as metrics/2026-11-22.parquet.",
                 "Or several files and a directory in the cluster, which ends with '/'. '/' alone is the top."
@@ -103,7 +104,11 @@ final class PutCommand extends ControlCommand {
         Map<String, String> all = attributes.all();
         tree.leftOut().forEach(sentence -> streams.err().println("Left out: " + Paths.printable(sentence)));
         if (tree.files().isEmpty()) {
-            throw new CommandFailure(ExitCode.USAGE, "There are no files to put: name another directory");
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    list == null
+                            ? "There are no files to put: name another directory"
+                            : "The list is empty: name at least one file");
         }
         List<List<SourceTree.Source>> changes =
                 Parts.of(tree.files(), file -> new Parts.Weight(file.path(), all, file.sizeBytes()));

@@ -169,9 +169,13 @@ final class RestoreCommand extends ControlCommand {
                             : entry.path().value().equals(path))
                     .toList();
             if (found.isEmpty()) {
+                boolean isDirectory =
+                        backup.files().stream().anyMatch(entry -> entry.path().startsWith(path + "/"));
                 throw new CommandFailure(
                         ExitCode.NOT_FOUND,
-                        "The backup " + backup.directory() + " has no " + path + ". Nothing was done");
+                        "The backup " + backup.directory() + " has no " + (isDirectory ? "file " : "") + path
+                                + ". Nothing was done"
+                                + (isDirectory ? ": write " + path + "/ for the directory" : ""));
             }
             chosen.addAll(found);
         }

@@ -70,7 +70,8 @@ final class SourceTree {
         BufferedReader lines = new BufferedReader(new InputStreamReader(names, StandardCharsets.UTF_8.newDecoder()));
         try {
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-                all.add(line);
+                // Editors of Windows begin a file with a byte order mark.
+                all.add(all.isEmpty() && line.startsWith("\uFEFF") ? line.substring(1) : line);
             }
         } catch (CharacterCodingException e) {
             throw new CommandFailure(
@@ -80,12 +81,25 @@ final class SourceTree {
             if (name.isEmpty()) {
                 continue;
             }
+            if (name.indexOf('\0') >= 0) {
+                throw new CommandFailure(
+                        ExitCode.USAGE, "The list has NUL characters: write one name in each line, without -print0");
+            }
             Path file = directory.resolve(name).toAbsolutePath().normalize();
             Path base = directory.toAbsolutePath().normalize();
-            if (!file.startsWith(base) || file.equals(base)) {
+            if (!file.startsWith(base)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "The list has " + name + ", which is not below " + directory + ": leave it out");
+            }
+            if (Files.isDirectory(file)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "The list has the directory " + name + ": list only files, as 'find . -type f' does");
+            }
+            if (!Files.exists(file)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE, "There is no file " + file + ". Names in the list begin below " + directory);
             }
             Commit.requireFile(file);
             tree.add(file, base.relativize(file), Files.size(file));

@@ -56,6 +56,18 @@ class OutputTest {
     }
 
     @Test
+    void aWaitHasNoAmount() {
+        ByteArrayOutputStream err = new ByteArrayOutputStream();
+        AtomicLong now = new AtomicLong();
+        LineProgress progress = new LineProgress(new PrintStream(err, true, StandardCharsets.UTF_8), now::get);
+
+        now.addAndGet(Duration.ofSeconds(5).toNanos());
+        progress.show("waiting", 0, 0, false);
+
+        assertThat(err.toString(StandardCharsets.UTF_8).lines()).containsExactly("waiting");
+    }
+
+    @Test
     void whereNobodyLooksOnALineNowAndThenIsEnough() {
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         AtomicLong now = new AtomicLong();

@@ -151,6 +151,62 @@ class TreeCommandsTest {
     }
 
     @Test
+    void aListFromWindowsIsRead() throws Exception {
+        writeUsualTree(work);
+
+        askWith("\uFEFFempty\r\n.hidden\r\n", "put", "--files-from", "-", work.toString(), "windows/")
+                .succeeds();
+
+        assertThat(paths("windows/")).containsExactly("windows/.hidden", "windows/empty");
+    }
+
+    @Test
+    void aWrongListIsRefusedWithTheWayOut() throws Exception {
+        writeUsualTree(work);
+
+        Map.of(
+                        ".\n./empty\n", "find . -type f",
+                        "empty\nwith space\n", "find . -type f",
+                        "empty\0.hidden\0", "one name in each line",
+                        "out/empty\n", "Names in the list begin below " + work,
+                        "", "The list is empty")
+                .forEach((list, wayOut) -> {
+                    Said put = askWith(list, "put", "--files-from", "-", work.toString(), "wrong list/");
+                    assertThat(put.code()).isEqualTo(ExitCode.USAGE.number());
+                    assertThat(put.err()).contains(wayOut);
+                });
+        assertThat(paths("wrong list/")).isEmpty();
+    }
+
+    @Test
+    void aDirectoryWithoutTheOptionIsRefusedWithTheOption() {
+        assertThat(ask("put", work.toString(), "plain/").err()).contains("'put -r'");
+    }
+
+    @Test
+    void aBackupAmongTheNodesFilesIsRefusedAndLeavesNothing() throws Exception {
+        Path link = Files.createSymbolicLink(work.resolve("link"), home.resolve("files"));
+
+        for (Path root : List.of(home.resolve("files"), link)) {
+            Said backup = ask("backup", root.resolve("inside/backups").toString());
+
+            assertThat(home.resolve("files/inside")).doesNotExist();
+            assertThat(backup.code()).isEqualTo(ExitCode.USAGE.number());
+            assertThat(backup.err()).contains("A backup cannot be inside");
+        }
+    }
+
+    @Test
+    void aBackupThatCannotBeWrittenSaysWhy() throws Exception {
+        Path file = Files.writeString(work.resolve("file"), "x");
+
+        Said backup = ask("backup", file.toString());
+
+        assertThat(backup.code()).isEqualTo(ExitCode.FAILED.number());
+        assertThat(backup.err()).contains(file + " is in the way");
+    }
+
+    @Test
     void anAttributeWithTwoValuesIsRefused() throws Exception {
         Path source = Files.writeString(work.resolve("source"), "x");
 
@@ -226,6 +282,7 @@ class TreeCommandsTest {
         assertThat(refused.err()).contains("saved/ä/日本語.txt would be replaced", "--replace");
         assertThat(paths("saved/")).doesNotContain("saved/empty");
 
+        assertThat(ask("restore", "--from", backups.toString(), "saved").err()).contains("write saved/");
         ask("restore", "--from", backups.toString(), "saved/.hidden").succeeds();
         assertThat(paths("saved/")).contains("saved/.hidden");
         Said restored = ask("restore", "--from", backup.get("directory").getAsString(), "saved/", "--replace");
@@ -263,6 +320,7 @@ class TreeCommandsTest {
     void anInterruptedBackupIsNoBackup() throws Exception {
         Path backups = home.resolve("interrupted");
         Path unfinished = Files.createDirectories(backups.resolve("2026-01-01T00-00-00Z.unfinished/.filereplication"));
+        Path links = Files.createDirectories(backups.resolve(".linking/links"));
         Path others = Files.createDirectories(backups.resolve("report.unfinished"));
         Files.writeString(unfinished.resolve("files"), "{\"format\":1,\"files\":0,\"bytes\":0}\n");
 
@@ -275,6 +333,7 @@ class TreeCommandsTest {
         assertThat(named.code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(named.err()).contains("was interrupted");
         assertThat(unfinished).doesNotExist();
+        assertThat(links.getParent()).doesNotExist();
         assertThat(others).as("somebody else's").exists();
     }
 

@@ -166,11 +166,11 @@ public final class ControlSocket {
             connected = messages;
             return messages;
         } catch (IOException e) {
+            String wayOut = Files.exists(absolute) && !Files.isWritable(absolute)
+                    ? "run the command as the node's user, or as root"
+                    : "start one, or name its directory with --dir or its socket with --socket";
             throw new CommandFailure(
-                    ExitCode.NO_NODE,
-                    "No node answers at " + absolute + " (" + reason(e)
-                            + "): start one, or name its directory with --dir or its socket with --socket",
-                    e);
+                    ExitCode.NO_NODE, "No node answers at " + absolute + " (" + reason(e) + "): " + wayOut, e);
         } finally {
             if (channel != null && connected == null) {
                 closeQuietly(channel);

@@ -1,6 +1,7 @@
 package io.filereplication.cli.node;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FileVersion;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -30,7 +31,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -46,26 +46,30 @@ final class BackupRequest {
     private static final Duration POLL = Duration.ofMillis(200);
     private static final int COPY_BYTES = 1 << 20;
     private static final String LOCK = ".lock";
+    /** A private directory. Links are made below it, because their own directory is open to other users at first. */
+    private static final String LINKING = ".linking";
     /** The files have the modes of published files, which only the storage root protects. */
     private static final Set<PosixFilePermission> PRIVATE = PosixFilePermissions.fromString("rwx------");
 
     private final FileReplicationNode node;
+    private final Path storageRoot;
     private final Conversation conversation;
     private long files;
     private long bytes;
     private long copiedBytes;
 
-    BackupRequest(FileReplicationNode node, Conversation conversation) {
+    BackupRequest(FileReplicationNode node, Path storageRoot, Conversation conversation) {
         this.node = node;
+        this.storageRoot = storageRoot;
         this.conversation = conversation;
     }
 
     DoneProto carryOut(BackupProto request)
-            throws CommandFailure, HungUpException, InterruptedException, ExecutionException, IOException,
-                    StorageException {
+            throws CommandFailure, HungUpException, InterruptedException, IOException, StorageException {
         Path backups = Path.of(request.getDirectory());
+        requireOutsideStorageRoot(backups);
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        Void unused = new Waiting(node, conversation).await(node.files().awaitCurrent());
+        new Waiting(node, conversation).awaitCurrent();
         awaitFiles(node.group().manifest().appliedIndex(), deadline);
         Files.createDirectories(backups);
         try (FileChannel file =
@@ -81,6 +85,18 @@ final class BackupRequest {
             write(backups, request.getName(), deadline);
         }
         return Conversation.done(ExitCode.OK, Map.of("files", files, "bytes", bytes, "copied_bytes", copiedBytes));
+    }
+
+    private void requireOutsideStorageRoot(Path backups) throws CommandFailure, IOException {
+        Path existing = backups;
+        while (existing != null && !Files.exists(existing)) {
+            existing = existing.getParent();
+        }
+        if (existing != null && existing.toRealPath().startsWith(storageRoot.toRealPath())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A backup cannot be inside the node's files, " + storageRoot + ": choose a directory outside");
+        }
     }
 
     private static @Nullable FileLock lock(FileChannel file) throws IOException {
@@ -101,10 +117,14 @@ final class BackupRequest {
         }
         while (node.group().caughtUpIndex() < index) {
             if (deadline.isOver()) {
+                List<FileVersion> lost = node.group().unavailable(1);
                 throw new CommandFailure(
                         ExitCode.TIMED_OUT,
-                        "This node does not have all files yet, and nothing was written: 'status' shows what is missing."
-                                + " Try again later, or on another node");
+                        lost.isEmpty()
+                                ? "This node does not have all files yet, and nothing was written: 'status' shows what is missing."
+                                        + " Try again later, or on another node"
+                                : "No member has " + lost.get(0).path()
+                                        + ", and nothing was written: put such files again, or delete them. 'status' names them");
             }
             conversation.progress("waiting until the node has all files", 0, 0, false);
             conversation.pause(POLL);
@@ -120,11 +140,9 @@ final class BackupRequest {
         Path unfinished = Backup.unfinished(backups, name);
         boolean isWhole = false;
         try {
-            List<FileEntry> entries = published(unfinished, deadline);
+            List<FileEntry> entries = linkAll(unfinished, backups.resolve(LINKING), deadline);
             if (entries == null) {
                 entries = copyAll(unfinished, last(backups), deadline);
-            } else {
-                Files.setPosixFilePermissions(unfinished, PRIVATE);
             }
             for (FileEntry entry : entries) {
                 long size = Files.size(unfinished.resolve(entry.path().value()));
@@ -173,6 +191,24 @@ final class BackupRequest {
                             == file.createdAt().getEpochSecond();
         } catch (IOException e) {
             return false;
+        }
+    }
+
+    /** Returns the linked files. Null if {@code unfinished} cannot have links to them. */
+    private @Nullable List<FileEntry> linkAll(Path unfinished, Path linking, Deadline deadline)
+            throws IOException, StorageException, HungUpException, InterruptedException {
+        delete(linking);
+        Path links = Files.createDirectory(linking, PosixFilePermissions.asFileAttribute(PRIVATE))
+                .resolve("links");
+        try {
+            List<FileEntry> entries = published(links, deadline);
+            if (entries != null) {
+                Files.setPosixFilePermissions(links, PRIVATE);
+                Files.move(links, unfinished);
+            }
+            return entries;
+        } finally {
+            delete(linking);
         }
     }
 

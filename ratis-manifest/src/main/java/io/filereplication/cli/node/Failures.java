@@ -11,6 +11,8 @@ import io.filereplication.cli.control.ExitCode;
 import io.filereplication.plugin.MemberChangeException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileAlreadyExistsException;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
@@ -67,11 +69,32 @@ final class Failures {
         if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
             return new CommandFailure(ExitCode.FAILED, message + ": free some space on this node", cause);
         }
+        // The message of these two is only the name of the file.
+        if (cause instanceof AccessDeniedException) {
+            return new CommandFailure(
+                    ExitCode.FAILED,
+                    "The node's user may not use " + message + ": give that user the permission, or name another place",
+                    cause);
+        }
+        if (cause instanceof FileAlreadyExistsException) {
+            return new CommandFailure(
+                    ExitCode.FAILED, message + " is in the way: move it away, or name another place", cause);
+        }
         if (cause instanceof TimeoutException) {
             return new CommandFailure(
                     ExitCode.TIMED_OUT, "The command timed out: 'status' shows what is missing", cause);
         }
         return new CommandFailure(ExitCode.FAILED, message, cause);
+    }
+
+    /** Converts a failure of the wait that comes before a command's work. No change can be in doubt then. */
+    static CommandFailure beforeWork(ExecutionException failure) {
+        return failure.getCause() instanceof OutcomeUnknownException
+                ? new CommandFailure(
+                        ExitCode.FAILED,
+                        "No majority of the voters answered in time. Nothing was done: check 'status', then try again",
+                        failure)
+                : of(failure);
     }
 
     /** Returns the stack trace, for {@code --verbose}. */

@@ -4,6 +4,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.StorageException;
+import io.filereplication.cli.control.CommandFailure;
 import io.filereplication.cli.control.ExitCode;
 import io.filereplication.cli.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.cli.control.proto.ControlProtocol.RegisterProto;
@@ -30,10 +31,10 @@ final class RegisterRequest {
     }
 
     DoneProto carryOut(RegisterProto request, Conversation conversation)
-            throws HungUpException, InterruptedException, ExecutionException, StorageException {
+            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         Attributes attributes = Attributes.of(request.getAttributesMap());
         Waiting waiting = new Waiting(node, conversation);
-        Void unused = waiting.await(node.files().awaitCurrent());
+        waiting.awaitCurrent();
         long before = node.group().manifest().count();
         TreeResult result = waiting.await(node.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
             long registered = Math.max(0, node.group().manifest().count() - before);

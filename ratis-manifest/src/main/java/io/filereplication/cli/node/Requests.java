@@ -22,6 +22,7 @@ import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.StatusMessages;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -36,6 +37,7 @@ final class Requests {
     private static final int ENTRIES_AT_ONCE = 250;
 
     private final FileReplicationNode node;
+    private final Path storageRoot;
     private final ChangeRequest change;
     private final GetRequest get;
     private final VerifyRequest verify;
@@ -43,8 +45,9 @@ final class Requests {
     private final MembershipRequest membership;
     private final ViewRequest view;
 
-    Requests(FileReplicationNode node) {
+    Requests(FileReplicationNode node, Path storageRoot) {
         this.node = node;
+        this.storageRoot = storageRoot;
         this.change = new ChangeRequest(node);
         this.get = new GetRequest(node);
         this.verify = new VerifyRequest(node);
@@ -65,7 +68,7 @@ final class Requests {
             return switch (request.getCommandCase()) {
                 case CHANGE -> change.carryOut(request.getChange(), conversation);
                 case REGISTER -> new RegisterRequest(node).carryOut(request.getRegister(), conversation);
-                case BACKUP -> new BackupRequest(node, conversation).carryOut(request.getBackup());
+                case BACKUP -> new BackupRequest(node, storageRoot, conversation).carryOut(request.getBackup());
                 case RESTORE_BACKUP -> change.carryOut(request.getRestoreBackup(), conversation);
                 case GET -> get.carryOut(request.getGet(), conversation);
                 case LIST -> list(request.getList(), conversation);

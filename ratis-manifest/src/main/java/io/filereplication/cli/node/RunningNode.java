@@ -123,7 +123,7 @@ public final class RunningNode implements AutoCloseable {
         node.start();
         raftProblem = node.group()::raftProblem;
         refusal = node::refused;
-        part(ControlServer.listen(settings.socket(), new Requests(node)));
+        part(ControlServer.listen(settings.socket(), new Requests(node, settings.files())));
         InetSocketAddress address = settings.http();
         if (address != null) {
             http = part(HttpEndpoint.open(node, address)).address();

@@ -1,6 +1,7 @@
 package io.filereplication.cli.node;
 
 import io.filereplication.NodeId;
+import io.filereplication.cli.control.CommandFailure;
 import io.filereplication.cli.node.Conversation.HungUpException;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.MemberAnswer;
@@ -34,6 +35,15 @@ final class Waiting {
     @FunctionalInterface
     interface Steps {
         long done() throws HungUpException;
+    }
+
+    /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
+    void awaitCurrent() throws InterruptedException, HungUpException, CommandFailure {
+        try {
+            Void unused = await(node.files().awaitCurrent());
+        } catch (ExecutionException e) {
+            throw Failures.beforeWork(e);
+        }
     }
 
     /** Returns the result of {@code future}, which the cluster completes. */
@@ -82,6 +92,9 @@ final class Waiting {
 
     /** For example "Waiting for a majority of the 3 voters: n2, n3 do not answer". */
     static String reason(int voters, List<NodeId> silent, boolean hasLeader) {
+        if (voters == 0) {
+            return "Waiting until a group adds this node: see 'status'";
+        }
         String what = "Waiting for other members to copy the files";
         if (voters - silent.size() <= voters / 2) {
             what = "Waiting for a majority of the " + voters + " voters";

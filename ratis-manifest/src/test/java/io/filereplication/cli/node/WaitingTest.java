@@ -18,4 +18,9 @@ class WaitingTest {
         assertThat(Waiting.reason(3, List.of(N3), false)).isEqualTo("Waiting for a leader: n3 does not answer");
         assertThat(Waiting.reason(3, List.of(), true)).isEqualTo("Waiting for other members to copy the files");
     }
+
+    @Test
+    void aNodeWithoutMembersWaitsToBeAdded() {
+        assertThat(Waiting.reason(0, List.of(), false)).startsWith("Waiting until a group adds this node");
+    }
 }
