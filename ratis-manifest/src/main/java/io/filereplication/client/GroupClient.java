@@ -26,6 +26,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.retry.RetryPolicy;
 import org.apache.ratis.rpc.CallId;
@@ -166,9 +167,19 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                 });
     }
 
-    /** The innermost message, without the system call that Netty puts in front: {@code finishConnect(..) failed with error(-111): }. */
+    /**
+     * The reason for people. Mostly the innermost message, without the system call that Netty puts in front:
+     * {@code finishConnect(..) failed with error(-111): }.
+     */
     private static String reasonOf(Throwable failure) {
-        return String.valueOf(rootOf(failure).getMessage()).replaceFirst("^\\w+\\(\\.\\.\\) failed[^:]*: ", "");
+        Throwable root = rootOf(failure);
+        if (root instanceof AlreadyClosedException) {
+            return "the connection was closed";
+        }
+        if (root instanceof ServerNotReadyException) {
+            return "it is starting or stopping";
+        }
+        return String.valueOf(root.getMessage()).replaceFirst("^\\w+\\(\\.\\.\\) failed[^:]*: ", "");
     }
 
     private CompletableFuture<RaftClientReply> send(NodeId member, ByteString question) {

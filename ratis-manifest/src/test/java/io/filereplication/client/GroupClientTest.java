@@ -25,6 +25,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -239,9 +240,18 @@ final class GroupClientTest {
 
         failures.add(new AlreadyClosedException("closed"));
         failures.add(new AlreadyClosedException("closed again"));
-        assertThatThrownBy(() -> ask().join()).hasMessageContaining("it cannot be reached: closed again");
+        assertThatThrownBy(() -> ask().join())
+                .hasMessageContaining("it cannot be reached: the connection was closed")
+                .hasRootCauseMessage("closed again");
         assertThat(clients.get(0).asked).hasSize(3);
         assertThat(clients.get(0).connectionsGivenUp).isEqualTo(3);
+    }
+
+    @Test
+    void aMemberThatIsNotRunningYetIsDescribedInPlainWords() {
+        failures.add(new ServerNotReadyException("n2@group-1 is not in [RUNNING]: current state is NEW"));
+
+        assertThatThrownBy(() -> ask().join()).hasMessageContaining("it is starting or stopping");
     }
 
     /** The member answered, so the error must not say that it cannot be reached. */
