@@ -9,6 +9,7 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
@@ -18,6 +19,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.util.NetUtils;
+import org.awaitility.Awaitility;
 
 /**
  * A TCP proxy on loopback that simulates network faults. A fault hits a connection after a given number of bytes from the server. Tests
@@ -42,6 +44,7 @@ public final class FaultyProxy implements AutoCloseable {
     private volatile Fault fault = Fault.NONE;
     private volatile long afterBytes;
     private volatile int connectionsLeft;
+    private volatile Callable<Boolean> mayReset = () -> true;
 
     /** A network fault. */
     public enum Fault {
@@ -91,6 +94,11 @@ public final class FaultyProxy implements AutoCloseable {
         afterBytes = bytes;
         connectionsLeft = connections;
         fault = next;
+    }
+
+    /** Delays each reset until {@code condition} is true. A reset destroys the forwarded bytes that are still in the kernel's buffers. */
+    void resetOnlyWhen(Callable<Boolean> condition) {
+        mayReset = condition;
     }
 
     /** Injects no more faults. Stalled connections stay stalled. */
@@ -254,6 +262,7 @@ public final class FaultyProxy implements AutoCloseable {
                 long behind = passed.get() - afterBytes;
                 buffer[(int) Math.max(0, count - 1 - behind)] ^= 4;
             } else if (now == Fault.RESET) {
+                Awaitility.await().atMost(TestCluster.PATIENCE).until(mayReset);
                 client.setSoLinger(true, 0);
                 client.close();
             }

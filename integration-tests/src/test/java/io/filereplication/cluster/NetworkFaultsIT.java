@@ -82,6 +82,7 @@ class NetworkFaultsIT {
     @ParameterizedTest
     @CsvSource({"RESET, 2", "STALL, 1", "HALF_OPEN, 1"})
     void aFileArrivesWholeWhateverHappensToItsConnection(Fault fault, int connections) throws Exception {
+        proxy.resetOnlyWhen(() -> cluster.node(2).group().pullStats().get(PullNumber.PULLED_BYTES) >= MIB);
         proxy.inject(fault, 2 * MIB, connections);
         put("large", 9 * MIB);
         cluster.assertConverged(expected);
