@@ -574,7 +574,7 @@ final class Life {
         return over;
     }
 
-    /** What became of partial bytes. */
+    /** The fate of partial bytes. */
     PartialHistory partialHistory() {
         return partialHistory;
     }
