@@ -59,7 +59,8 @@ final class FileReception {
     }
 
     private long received() {
-        return item.destination().length() - begunAt;
+        // After a failed write, the file may be shorter than at the start.
+        return Math.max(0, item.destination().length() - begunAt);
     }
 
     void failed(FetchException reason) {

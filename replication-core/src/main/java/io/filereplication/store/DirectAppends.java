@@ -133,7 +133,15 @@ final class DirectAppends {
         ByteBuffer full = filling.flip();
         filling = leaving.clear();
         leaving = full;
-        write = channel.write(leaving, writtenLength);
+        write = send();
+    }
+
+    private Future<Integer> send() {
+        try {
+            return channel.write(leaving, writtenLength);
+        } catch (RuntimeException | OutOfMemoryError e) { // for example, the process may start no more threads
+            return CompletableFuture.failedFuture(e);
+        }
     }
 
     /** Waits until {@link #leaving} is written. After a failure, each call throws again. */
@@ -147,7 +155,7 @@ final class DirectAppends {
                     if (!leaving.hasRemaining()) {
                         return;
                     }
-                    write = channel.write(leaving, writtenLength);
+                    write = send();
                 } catch (InterruptedException e) {
                     wasInterrupted = true; // the disk still reads the buffer, so nobody else may get it
                 }

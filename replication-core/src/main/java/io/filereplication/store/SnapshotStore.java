@@ -336,8 +336,12 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         MessageDigest digest = md5();
         ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
         try (Disk.Reader in = disk.read(present.name())) {
+            if (in == null) {
+                throw new StorageException(
+                        StorageException.Kind.CHANGED, "the link to " + own + " was replaced while it was checked");
+            }
             long position = 0;
-            for (int read = 0; in != null && read >= 0; read = in.read(buffer.clear(), position)) {
+            for (int read = 0; read >= 0; read = in.read(buffer.clear(), position)) {
                 if (Thread.interrupted()) {
                     throw new InterruptedException("Hashing " + own + " was interrupted");
                 }

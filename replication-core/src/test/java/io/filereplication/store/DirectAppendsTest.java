@@ -25,6 +25,8 @@ final class DirectAppendsTest {
     private static final int CHUNKS = 14;
     private static final byte[] CONTENT = bytes(CHUNKS * CHUNK_BYTES + 5, 1);
     private static final byte[] WHOLE_CHUNKS = Arrays.copyOf(CONTENT, CHUNKS * CHUNK_BYTES);
+    /** A file of ext4 ends just before 16 TiB. */
+    private static final long TOO_LONG = 1L << 44;
 
     @TempDir
     Path root;
@@ -118,22 +120,34 @@ final class DirectAppendsTest {
         again.finish();
     }
 
-    /** A file of ext4 ends before 16 TiB. This one is sparse, and has room for one more chunk. */
-    @Test
-    void aChunkThatFailsLaterFailsTheSyncAndDoesNotCount() throws Exception {
+    /** Opens a sparse file that has room for one more chunk. */
+    private Disk.Writer almostTooLong() throws Exception {
         assumeThat(Files.getFileStore(root).type()).isEqualTo("ext4");
         assumeThat(Files.getFileStore(root).getBlockSize()).isEqualTo(4_096);
-        long limit = 1L << 44;
         try (RandomAccessFile sparse = new RandomAccessFile(root.resolve("file").toFile(), "rw")) {
-            sparse.setLength(limit - 2L * CHUNK_BYTES);
+            sparse.setLength(TOO_LONG - 2L * CHUNK_BYTES);
         }
-        try (Disk.Writer file = disk.write("file")) {
+        return disk.write("file");
+    }
+
+    @Test
+    void aChunkThatFailsLaterFailsTheSyncAndDoesNotCount() throws Exception {
+        try (Disk.Writer file = almostTooLong()) {
             appendChunks(file, 0, 2);
-            assertThat(file.length()).isEqualTo(limit);
+            assertThat(file.length()).isEqualTo(TOO_LONG);
 
             assertThatThrownBy(file::sync).isInstanceOf(StorageException.class).hasMessageContaining("Cannot write");
 
-            assertThat(file.length()).isLessThan(limit).isEqualTo(Files.size(root.resolve("file")));
+            assertThat(file.length()).isLessThan(TOO_LONG).isEqualTo(Files.size(root.resolve("file")));
+        }
+    }
+
+    @Test
+    void aChunkThatFailsLaterFailsOneOfTheNextAppends() throws Exception {
+        try (Disk.Writer file = almostTooLong()) {
+            assertThatThrownBy(() -> appendChunks(file, 0, CHUNKS)).isInstanceOf(StorageException.class);
+
+            assertThat(file.length()).isLessThan(TOO_LONG).isEqualTo(Files.size(root.resolve("file")));
         }
     }
 }
