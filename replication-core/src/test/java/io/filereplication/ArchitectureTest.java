@@ -46,12 +46,13 @@ class ArchitectureTest {
                     root,    ''
                     time,    ''
                     log,     root time
-                    store,   root time log
+                    disk,    root time log
+                    store,   root disk time log
                     wire,    root
-                    fetch,   root wire store time log
-                    serve,   root wire store time log
-                    pull,    root fetch store time log
-                    snapshot, root fetch store time log
+                    fetch,   root wire store disk time log
+                    serve,   root wire store disk time log
+                    pull,    root fetch store disk time log
+                    snapshot, root fetch store disk time log
                     """)
     void dependsOnlyOnThePackagesBelow(String layer, String below) {
         String[] allowed = Stream.concat(Stream.of(layer), words(below))
@@ -70,7 +71,7 @@ class ArchitectureTest {
         classes()
                 .should()
                 .resideInAnyPackage(
-                        Stream.of("root", "time", "log", "store", "wire", "fetch", "serve", "pull", "snapshot")
+                        Stream.of("root", "time", "log", "disk", "store", "wire", "fetch", "serve", "pull", "snapshot")
                                 .map(ArchitectureTest::packagePattern)
                                 .toArray(String[]::new))
                 .check(CLASSES);
@@ -81,7 +82,7 @@ class ArchitectureTest {
     void whatWorksForOneGroupWritesToTheLogThroughNodeLog() {
         noClasses()
                 .that()
-                .resideInAnyPackage(Stream.of("store", "fetch", "serve", "pull", "snapshot")
+                .resideInAnyPackage(Stream.of("disk", "store", "fetch", "serve", "pull", "snapshot")
                         .map(ArchitectureTest::packagePattern)
                         .toArray(String[]::new))
                 .and()

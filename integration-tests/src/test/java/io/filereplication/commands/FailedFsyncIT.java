@@ -7,7 +7,7 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
-import io.filereplication.store.LocalDisk;
+import io.filereplication.disk.LocalDisk;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.testing.MapManifest;

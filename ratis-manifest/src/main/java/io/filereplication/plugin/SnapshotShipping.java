@@ -14,7 +14,7 @@ import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
 import io.filereplication.snapshot.SnapshotDownload;
-import io.filereplication.store.SnapshotStore;
+import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.ThreadScheduler;

@@ -5,7 +5,7 @@ import io.filereplication.SnapshotId;
 import io.filereplication.StorageException;
 import io.filereplication.shipping.GateDecision.Situation;
 import io.filereplication.snapshot.SnapshotDownload;
-import io.filereplication.store.SnapshotStore.OwnFile;
+import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

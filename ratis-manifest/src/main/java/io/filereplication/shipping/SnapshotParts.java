@@ -2,7 +2,7 @@ package io.filereplication.shipping;
 
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotDownload;
-import io.filereplication.store.SnapshotStore;
+import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Path;

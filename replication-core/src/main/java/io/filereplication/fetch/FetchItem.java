@@ -2,7 +2,7 @@ package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
 import io.filereplication.PrefixHasher;
-import io.filereplication.store.PartialFile;
+import io.filereplication.disk.PartialFile;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
 

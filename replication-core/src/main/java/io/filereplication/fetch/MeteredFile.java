@@ -3,7 +3,7 @@ package io.filereplication.fetch;
 import io.filereplication.FileEntry;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
-import io.filereplication.store.PartialFile;
+import io.filereplication.disk.PartialFile;
 import java.nio.ByteBuffer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;

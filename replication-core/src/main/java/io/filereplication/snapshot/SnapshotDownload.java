@@ -7,7 +7,6 @@ import io.filereplication.StorageException;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.SnapshotPeers;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.SnapshotStore;
 import io.filereplication.time.Scheduler;
 import java.nio.file.Path;
 import java.time.Duration;

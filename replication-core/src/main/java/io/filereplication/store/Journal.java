@@ -6,6 +6,8 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;

@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.PartialFile;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;

@@ -2,6 +2,8 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileStamp;
 import org.jspecify.annotations.Nullable;
 
 /** A file that this node has published: its entry, and its attributes at that time. Thread-safe. */

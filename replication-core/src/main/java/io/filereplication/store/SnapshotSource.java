@@ -3,6 +3,7 @@ package io.filereplication.store;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.snapshot.SnapshotStore;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 

@@ -2,6 +2,11 @@ package io.filereplication.store;
 
 import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
+import io.filereplication.disk.DigestStore;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileHasher;
+import io.filereplication.disk.Room;
+import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import java.util.concurrent.locks.Lock;
 

@@ -2,8 +2,10 @@ package io.filereplication.store;
 
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.Disk.Seen;
+import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.Disk.Seen;
 import io.filereplication.store.KeptFiles.Kept;
 import java.util.ArrayList;
 import java.util.HashMap;

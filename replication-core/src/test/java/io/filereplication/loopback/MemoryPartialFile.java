@@ -3,7 +3,7 @@ package io.filereplication.loopback;
 import io.filereplication.FileEntry;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
-import io.filereplication.store.PartialFile;
+import io.filereplication.disk.PartialFile;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;

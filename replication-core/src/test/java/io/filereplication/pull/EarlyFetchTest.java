@@ -10,7 +10,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
-import io.filereplication.store.MemoryDisk;
+import io.filereplication.disk.MemoryDisk;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;

@@ -6,7 +6,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.store.MemoryDisk;
+import io.filereplication.disk.MemoryDisk;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.testing.WatchedStore;
 import io.filereplication.time.ManualScheduler;

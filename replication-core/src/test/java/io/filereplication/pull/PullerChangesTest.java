@@ -8,7 +8,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.StorageException;
-import io.filereplication.store.MemoryDisk;
+import io.filereplication.disk.MemoryDisk;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

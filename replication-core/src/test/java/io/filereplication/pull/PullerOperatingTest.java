@@ -8,8 +8,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.disk.MemoryDisk;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.store.MemoryDisk;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;

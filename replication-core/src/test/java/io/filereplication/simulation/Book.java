@@ -4,7 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
-import io.filereplication.store.MemoryDisk;
+import io.filereplication.disk.MemoryDisk;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.HashSet;

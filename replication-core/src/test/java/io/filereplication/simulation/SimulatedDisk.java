@@ -2,9 +2,9 @@ package io.filereplication.simulation;
 
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
-import io.filereplication.store.Disk;
-import io.filereplication.store.FileStamp;
-import io.filereplication.store.MemoryDisk;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileStamp;
+import io.filereplication.disk.MemoryDisk;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;

@@ -13,7 +13,6 @@ import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.SnapshotPeers;
 import io.filereplication.store.LocalFiles.Opening;
-import io.filereplication.store.SnapshotStore;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;

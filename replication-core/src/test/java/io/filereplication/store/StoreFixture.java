@@ -10,6 +10,8 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Whole;
@@ -28,12 +30,12 @@ import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 
 /** Shared by the tests of the store: a manifest, a clock that stands still, entries and their bytes. */
-final class StoreFixture {
+public final class StoreFixture {
     static final GroupId GROUP = GroupId.of("11111111-2222-3333-4444-555555555555");
     static final NodeId SELF = NodeId.of("self");
     static final NodeId OTHER = NodeId.of("other");
 
-    final MapManifest manifest = new MapManifest();
+    public final MapManifest manifest = new MapManifest();
     final StillTime scheduler = new StillTime();
     Instant now = Instant.parse("2026-11-22T10:00:00Z");
     /** True if this node wants files of other nodes. */
@@ -61,29 +63,29 @@ final class StoreFixture {
     }
 
     /** Opens a store and its writer session. */
-    Store start(Disk disk) throws StorageException {
+    public Store start(Disk disk) throws StorageException {
         Store store = open(disk);
         store.opened();
         return store;
     }
 
-    static byte[] bytes(String text) {
+    public static byte[] bytes(String text) {
         return text.getBytes(StandardCharsets.UTF_8);
     }
 
-    static byte[] bytes(int size, int seed) {
+    public static byte[] bytes(int size, int seed) {
         byte[] bytes = new byte[size];
         new Random(seed).nextBytes(bytes);
         return bytes;
     }
 
-    static PrefixDigests digests(byte[] content) {
+    public static PrefixDigests digests(byte[] content) {
         PrefixHasher hasher = new PrefixHasher();
         hasher.update(ByteBuffer.wrap(content));
         return hasher.digests();
     }
 
-    static FileEntry entry(String path, byte[] content, long index, NodeId origin) {
+    public static FileEntry entry(String path, byte[] content, long index, NodeId origin) {
         Lsn lsn = new Lsn(index, 0);
         return new FileEntry(
                 FilePath.of(path),
@@ -96,12 +98,12 @@ final class StoreFixture {
                 lsn);
     }
 
-    static FileEntry entry(String path, byte[] content, long index) {
+    public static FileEntry entry(String path, byte[] content, long index) {
         return entry(path, content, index, OTHER);
     }
 
     /** Receives the bytes unless the store has them. */
-    static Whole receive(LocalFiles files, FileEntry entry, byte[] content) throws StorageException {
+    public static Whole receive(LocalFiles files, FileEntry entry, byte[] content) throws StorageException {
         PartialFile file = files.receive(entry);
         PrefixDigests known = file.digests();
         if (known == null) {
@@ -116,12 +118,12 @@ final class StoreFixture {
         return new Whole(file, known == null ? digests(content) : known);
     }
 
-    static Outcome publish(LocalFiles files, FileEntry entry, byte[] content) throws StorageException {
+    public static Outcome publish(LocalFiles files, FileEntry entry, byte[] content) throws StorageException {
         return publish(files, List.of(receive(files, entry, content))).get(0);
     }
 
     /** Keeps and publishes the files in two steps, like the puller. */
-    static List<Outcome> publish(LocalFiles files, List<Whole> whole) {
+    public static List<Outcome> publish(LocalFiles files, List<Whole> whole) {
         List<FileEntry> entries =
                 whole.stream().map(file -> file.file().entry()).toList();
         List<Optional<StorageException>> failures = files.keep(whole);
@@ -136,7 +138,7 @@ final class StoreFixture {
     }
 
     /** Registers a file and publishes it. */
-    FileEntry pull(LocalFiles files, String path, byte[] content, long index) throws StorageException {
+    public FileEntry pull(LocalFiles files, String path, byte[] content, long index) throws StorageException {
         FileEntry entry = entry(path, content, index);
         manifest.register(entry);
         Outcome outcome = publish(files, entry, content);
@@ -157,7 +159,7 @@ final class StoreFixture {
     }
 
     /** Returns the bytes that a peer would get. Hashes the file again if the store requires this. */
-    static byte[] served(LocalFiles files, FileEntry entry) throws StorageException, InterruptedException {
+    public static byte[] served(LocalFiles files, FileEntry entry) throws StorageException, InterruptedException {
         Opening opening = files.open(entry.path(), entry.sha256(), entry.sizeBytes());
         if (opening instanceof Opening.NotReady) {
             files.verify(entry, 0);

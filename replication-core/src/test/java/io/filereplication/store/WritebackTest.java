@@ -5,6 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.Writeback;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.util.List;

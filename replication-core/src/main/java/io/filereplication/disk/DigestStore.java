@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Digest files are not fsynced. A damaged or outdated one is detected by its checksum or by the last digest, and is rebuilt.
  */
-final class DigestStore {
+public final class DigestStore {
     private static final long MAGIC = 0x4652505245464958L;
     private static final int VERSION = 1;
     private static final int HEADER_BYTES = 20;
@@ -40,7 +40,7 @@ final class DigestStore {
 
     private long readLastBytes;
 
-    DigestStore(Disk disk) {
+    public DigestStore(Disk disk) {
         this.disk = disk;
     }
 
@@ -50,7 +50,7 @@ final class DigestStore {
 
     /** Returns the prefix digests of the file with this digest and size, or null if they must be rebuilt. */
     @Nullable
-    PrefixDigests find(Sha256 sha256, long sizeBytes) throws StorageException {
+    public PrefixDigests find(Sha256 sha256, long sizeBytes) throws StorageException {
         if (sizeBytes == 0) {
             return PrefixDigests.of(new byte[0], 0);
         }
@@ -129,7 +129,7 @@ final class DigestStore {
     }
 
     /** Stores {@code digests} on the disk. */
-    void save(PrefixDigests digests) throws StorageException {
+    public void save(PrefixDigests digests) throws StorageException {
         if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
             return;
         }
@@ -149,7 +149,7 @@ final class DigestStore {
     }
 
     /** Deletes the digests of this content. If another file has the same content, its digests are rebuilt. */
-    void drop(Sha256 sha256, long sizeBytes) throws StorageException {
+    public void drop(Sha256 sha256, long sizeBytes) throws StorageException {
         if (sizeBytes > PrefixDigests.CHUNK_BYTES) {
             forget(sha256);
             disk.delete(nameOf(sha256));
@@ -157,7 +157,7 @@ final class DigestStore {
     }
 
     /** Deletes all digest files that are not in {@code names}, a set of hexadecimal SHA-256 digests. */
-    void retainOnly(Set<String> names) throws StorageException {
+    public void retainOnly(Set<String> names) throws StorageException {
         for (String name : disk.list(Names.DIGESTS)) {
             if (!names.contains(name) && Names.isOwn(Names.DIGESTS, name)) {
                 disk.delete(Names.DIGESTS + "/" + name);

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.StorageException;
 import java.io.File;

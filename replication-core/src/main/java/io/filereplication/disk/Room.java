@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.StorageException;
 import org.jspecify.annotations.Nullable;
@@ -7,11 +7,11 @@ import org.jspecify.annotations.Nullable;
  * Keeps a part of the disk free. Space is reserved before a file is written, and reserved bytes count as used. Thread-safe. The
  * disk's free space is read outside the lock.
  */
-final class Room {
+public final class Room {
     /** Maximum number of bytes that stay free. */
     static final long RESERVE_BYTES = 1L << 30;
     /** Maximum fraction (1/20) of the disk that stays free. The smaller of the two limits applies. */
-    static final long RESERVE_PART = 20;
+    public static final long RESERVE_PART = 20;
     /** Number of bytes that a put of unknown size reserves at a time. */
     static final long STEP_BYTES = 16 << 20;
     /** Reservations up to this size come from a shared pool, so that small files do not each query the disk. */
@@ -22,19 +22,19 @@ final class Room {
     /** Reserved bytes in the pool that no file uses yet. Part of {@link #outstanding}. */
     private long pooled;
 
-    Room(Disk disk) {
+    public Room(Disk disk) {
         this.disk = disk;
     }
 
     /** Reserves {@code bytes}. Throws {@link StorageException.Kind#NO_ROOM} if too little space would stay free. */
-    Reservation reserve(long bytes) throws StorageException {
+    public Reservation reserve(long bytes) throws StorageException {
         Reservation reservation = new Reservation();
         reservation.grow(bytes);
         return reservation;
     }
 
     /** Number of bytes that must be freed before {@code bytes} can be reserved. */
-    long missing(long bytes) throws StorageException {
+    public long missing(long bytes) throws StorageException {
         Disk.Space space = disk.space();
         synchronized (this) {
             return bytes + outstanding - pooled + reserve(space) - space.freeBytes();
@@ -107,7 +107,7 @@ final class Room {
     }
 
     /** Reserved space for one file. Used by one thread. */
-    final class Reservation implements AutoCloseable {
+    public final class Reservation implements AutoCloseable {
         private long left;
 
         private void grow(long bytes) throws StorageException {
@@ -118,7 +118,7 @@ final class Room {
         }
 
         /** Call this before {@code bytes} are written. */
-        void use(long bytes) throws StorageException {
+        public void use(long bytes) throws StorageException {
             if (bytes > left) {
                 grow(Math.max(bytes - left, STEP_BYTES));
             }
@@ -127,12 +127,12 @@ final class Room {
         }
 
         /** Grows until {@code bytes} are left. */
-        void require(long bytes) throws StorageException {
+        public void require(long bytes) throws StorageException {
             grow(bytes - left);
         }
 
         /** Moves up to {@code bytes} of the unused space to a new reservation. */
-        Reservation split(long bytes) {
+        public Reservation split(long bytes) {
             Reservation part = new Reservation();
             part.left = Math.min(left, bytes);
             left -= part.left;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
@@ -40,7 +40,7 @@ public final class MemoryDisk implements Disk {
     }
 
     /** Listens to each step at which a crash can end the process. */
-    interface Watcher {
+    public interface Watcher {
         /** Called after a change. A kill leaves the disk in this state. */
         void changed(MemoryDisk disk);
 
@@ -214,7 +214,7 @@ public final class MemoryDisk implements Disk {
     }
 
     /** Returns a copy for another process. This disk can still be used. */
-    synchronized MemoryDisk now() {
+    public synchronized MemoryDisk now() {
         return copy();
     }
 
@@ -277,7 +277,7 @@ public final class MemoryDisk implements Disk {
     }
 
     /** Returns each possible state of the disk after a power loss. */
-    List<MemoryDisk> powerLosses(Loss mode) {
+    public List<MemoryDisk> powerLosses(Loss mode) {
         List<MemoryDisk> all = new ArrayList<>();
         for (List<Integer> choice : choices(mode)) {
             MemoryDisk disk = now();
@@ -403,7 +403,7 @@ public final class MemoryDisk implements Disk {
     }
 
     /** Equal for disks that no process can distinguish, now or later. */
-    synchronized String fingerprint() {
+    public synchronized String fingerprint() {
         StringBuilder text = new StringBuilder(4_096);
         names.forEach(
                 (name, node) -> text.append(name).append('=').append(node(node)).append('\n'));
@@ -430,7 +430,7 @@ public final class MemoryDisk implements Disk {
 
     // Faults and changes that tests make.
 
-    void watch(@Nullable Watcher who) {
+    public void watch(@Nullable Watcher who) {
         watcher = who;
     }
 

@@ -1,13 +1,22 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.DigestStore;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.Disk.Seen;
+import io.filereplication.disk.FileHasher;
+import io.filereplication.disk.FileHasher.Hashed;
+import io.filereplication.disk.FileStamp;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.Room;
+import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.Disk.Seen;
-import io.filereplication.store.FileHasher.Hashed;
+import io.filereplication.store.FileSource;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.InstantSource;

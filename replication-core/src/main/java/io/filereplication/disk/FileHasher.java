@@ -1,9 +1,9 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
-import io.filereplication.store.FileHasher.Hashed;
+import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -11,7 +11,7 @@ import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;
 
 /** Hashes files. Waits before it hashes a file that was modified just now, because another change could have the same modification time. */
-final class FileHasher {
+public final class FileHasher {
     /** Resolution of modification times. Two changes within this time may look the same. */
     private static final Duration CLOCK_TICK = Duration.ofMillis(20);
 
@@ -20,16 +20,16 @@ final class FileHasher {
     private final Scheduler scheduler;
     private final InstantSource clock;
 
-    FileHasher(Scheduler scheduler, InstantSource clock) {
+    public FileHasher(Scheduler scheduler, InstantSource clock) {
         this.scheduler = scheduler;
         this.clock = clock;
     }
 
     /** The digests of a file, and its attributes when it was hashed. */
-    record Hashed(FileStamp stamp, PrefixDigests digests) {}
+    public record Hashed(FileStamp stamp, PrefixDigests digests) {}
 
     /** Reads and hashes the whole file, at most {@code bytesPerSecond}; 0 means no limit. {@code name} is used in errors. */
-    Hashed hash(String name, Disk.Reader in, long bytesPerSecond) throws StorageException, InterruptedException {
+    public Hashed hash(String name, Disk.Reader in, long bytesPerSecond) throws StorageException, InterruptedException {
         long age = clock.millis() - TimeUnit.NANOSECONDS.toMillis(in.stamp().modifiedNanos());
         if (age >= 0 && age < CLOCK_TICK.toMillis()) {
             scheduler.sleep(CLOCK_TICK);

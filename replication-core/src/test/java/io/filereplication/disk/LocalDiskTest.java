@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
@@ -13,7 +13,10 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Outcome;
+import io.filereplication.store.Store;
+import io.filereplication.store.StoreFixture;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import static io.filereplication.store.StoreFixture.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -13,8 +13,13 @@ import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.SimulatedCrash;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.SnapshotStore.OwnFile;
+import io.filereplication.snapshot.SnapshotStore.OwnFile;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.StoreFixture;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.StorageException;
 import java.util.List;
@@ -7,14 +7,14 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /** Counts the calls to another disk. */
-class CountingDisk implements Disk {
+public class CountingDisk implements Disk {
     private final Disk disk;
     private final Map<String, Integer> counts = new TreeMap<>();
     /** Reported instead of the real disk space, unless null. */
     @Nullable
     Space space;
 
-    CountingDisk(Disk disk) {
+    public CountingDisk(Disk disk) {
         this.disk = disk;
     }
 
@@ -22,7 +22,7 @@ class CountingDisk implements Disk {
         counts.merge(call, 1, Integer::sum);
     }
 
-    synchronized int count(String call) {
+    public synchronized int count(String call) {
         return counts.getOrDefault(call, 0);
     }
 

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import java.io.IOException;
 import java.nio.file.Files;

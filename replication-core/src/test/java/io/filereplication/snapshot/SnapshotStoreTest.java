@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.digests;
@@ -14,8 +14,13 @@ import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.SnapshotStore.OwnFile;
+import io.filereplication.snapshot.SnapshotStore.OwnFile;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
@@ -116,7 +116,7 @@ public interface Disk extends AutoCloseable {
 
     /** The kind and attributes of the object behind a name. The stamp is meaningful only for files. */
     record Seen(Kind kind, FileStamp stamp) {
-        boolean isFile() {
+        public boolean isFile() {
             return kind == Kind.FILE;
         }
     }

@@ -1,10 +1,11 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
+import io.filereplication.store.StoreFixture;
 import java.nio.ByteBuffer;
 import org.junit.jupiter.api.Test;
 

@@ -1,11 +1,17 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import io.filereplication.FileEntry;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.store.ContentFiles.Pin;
-import io.filereplication.store.Disk.Seen;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.Disk.Seen;
+import io.filereplication.disk.FileStamp;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.Room;
+import io.filereplication.disk.Writeback;
+import io.filereplication.snapshot.ContentFiles.Pin;
 import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.Map;

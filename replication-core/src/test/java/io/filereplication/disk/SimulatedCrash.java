@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 /** The machine stops. Unchecked, so that no code on the way handles it. */
 public final class SimulatedCrash extends RuntimeException {

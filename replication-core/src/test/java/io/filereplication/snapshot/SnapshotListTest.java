@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.digests;

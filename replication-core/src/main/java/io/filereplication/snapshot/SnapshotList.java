@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.snapshot;
 
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import static io.filereplication.PrefixDigests.CHUNK_BYTES;
 import static io.filereplication.store.StoreFixture.bytes;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -10,13 +10,13 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** The names of the store's own files and directories. */
-final class Names {
-    static final String OWN = FilePath.RESERVED_SEGMENT;
-    static final String PARTIAL = OWN + "/partial";
-    static final String KEPT = OWN + "/kept";
-    static final String DIGESTS = OWN + "/digests";
+public final class Names {
+    public static final String OWN = FilePath.RESERVED_SEGMENT;
+    public static final String PARTIAL = OWN + "/partial";
+    public static final String KEPT = OWN + "/kept";
+    public static final String DIGESTS = OWN + "/digests";
     /** Prefix of a kept file that another program wrote. */
-    static final String FOREIGN = "foreign-";
+    public static final String FOREIGN = "foreign-";
 
     private static final int PATH_DIGITS = 16;
     /** See {@link #of(FilePath, Sha256)}. */
@@ -40,7 +40,7 @@ final class Names {
      * The name of a content of {@code path} in {@code kept/} and {@code partial/}. Includes a hash of the path, so that two
      * paths never share a file, even with equal contents.
      */
-    static String of(FilePath path, Sha256 sha256) {
+    public static String of(FilePath path, Sha256 sha256) {
         int slot = Math.floorMod(path.hashCode() ^ sha256.hashCode(), RECENT.length);
         Named recent = RECENT[slot];
         if (recent != null && recent.path.equals(path) && recent.sha256.equals(sha256)) {
@@ -53,7 +53,7 @@ final class Names {
     }
 
     /** The name of the entry's content in {@code kept/} and {@code partial/}. */
-    static String of(FileEntry entry) {
+    public static String of(FileEntry entry) {
         return of(entry.path(), entry.sha256());
     }
 
@@ -61,7 +61,7 @@ final class Names {
      * Returns true if the store itself may have made a file with this name in this directory. People put other files there, such as
      * copies. The store ignores them.
      */
-    static boolean isOwn(String directory, String name) {
+    public static boolean isOwn(String directory, String name) {
         Pattern own = switch (directory) {
             case PARTIAL -> IN_PARTIAL;
             case KEPT -> IN_KEPT;
@@ -71,16 +71,16 @@ final class Names {
         return own.matcher(name).matches();
     }
 
-    static String inPartial(String name) {
+    public static String inPartial(String name) {
         return PARTIAL + "/" + name;
     }
 
-    static String inKept(String name) {
+    public static String inKept(String name) {
         return KEPT + "/" + name;
     }
 
     /** All directories above {@code path}. The last one is the root. */
-    static List<String> directoriesOf(FilePath path) {
+    public static List<String> directoriesOf(FilePath path) {
         List<String> directories = new ArrayList<>();
         String directory = path.value();
         while (!directory.isEmpty()) {
@@ -91,7 +91,7 @@ final class Names {
     }
 
     /** The directory that contains {@code name}. */
-    static String directoryOf(String name) {
+    public static String directoryOf(String name) {
         return name.substring(0, Math.max(0, name.lastIndexOf('/')));
     }
 }

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 import io.filereplication.StorageException;
 import io.filereplication.time.Scheduler;
@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * useless: further writes fail, and the file is deleted when it is closed. If the process ends before that, the next process writes the
  * bytes again that it reads.
  */
-final class Writeback {
+public final class Writeback {
     /** A file is synced each time after this number of bytes. */
     private static final long SYNC_BYTES = 32 << 20;
 
@@ -28,11 +28,11 @@ final class Writeback {
     /** True while any file is synced in the background. Other files try again at their next write, so one thread is enough. */
     private final AtomicBoolean isBusy = new AtomicBoolean();
 
-    Writeback(Disk disk, Scheduler scheduler) throws StorageException {
+    public Writeback(Disk disk, Scheduler scheduler) throws StorageException {
         this(disk, scheduler, SYNC_BYTES);
     }
 
-    Writeback(Disk disk, Scheduler scheduler, long syncBytes) throws StorageException {
+    public Writeback(Disk disk, Scheduler scheduler, long syncBytes) throws StorageException {
         this.disk = disk;
         this.scheduler = scheduler;
         this.syncBytes = syncBytes;
@@ -40,7 +40,7 @@ final class Writeback {
     }
 
     /** Opens a file like {@link Disk#write}. After {@link Disk.Writer#sync}, the file must not be written any more. */
-    Disk.Writer write(String name) throws StorageException {
+    public Disk.Writer write(String name) throws StorageException {
         return new GrowingFile(name, disk.write(name));
     }
 

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.disk;
 
 /**
  * The attributes that reveal a change of a file. If the stamp is unchanged, the file counts as unchanged. Otherwise it is
