@@ -396,7 +396,7 @@
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>
               <additionalJOption>-J-XX:+UseSerialGC</additionalJOption>
             </additionalJOptions>
-            <excludePackageNames>io.filereplication.*.proto:io.filereplication.cli:io.filereplication.cli.*</excludePackageNames>
+            <excludePackageNames>io.filereplication.*.proto:io.filereplication.cli:io.filereplication.node:io.filereplication.node.*</excludePackageNames>
             <notimestamp>true</notimestamp>
             <quiet>true</quiet>
           </configuration>

@@ -90,7 +90,7 @@
         <includes>
           <include>operations.md</include>
         </includes>
-        <targetPath>io/filereplication/cli/node</targetPath>
+        <targetPath>io/filereplication/node/http</targetPath>
       </resource>
     </resources>
     <plugins>
@@ -156,6 +156,7 @@
           <!-- The jar with the classifier "cli" contains these classes and their dependencies. -->
           <excludes>
             <exclude>io/filereplication/cli/**</exclude>
+            <exclude>io/filereplication/node/**</exclude>
           </excludes>
           <archive>
             <manifestEntries>

@@ -28,7 +28,9 @@ class PublishedJarsIT {
         try (JarFile jar = jar(module, ".jar")) {
             assertThat(jar.getManifest().getMainAttributes().getValue("Automatic-Module-Name"))
                     .isEqualTo(name);
-            assertThat(names(jar)).contains("META-INF/LICENSE", publicClass).noneMatch(each -> each.contains("/cli/"));
+            assertThat(names(jar))
+                    .contains("META-INF/LICENSE", publicClass)
+                    .noneMatch(each -> each.contains("/cli/") || each.contains("/node/"));
         }
     }
 
@@ -47,7 +49,7 @@ class PublishedJarsIT {
                     .contains("index.html")
                     .anyMatch(each -> each.endsWith("/" + publicType + ".html"))
                     .as("no Javadoc for the command line and generated classes")
-                    .noneMatch(each -> each.contains("/cli/") || each.contains("/proto/"));
+                    .noneMatch(each -> each.contains("/cli/") || each.contains("/node/") || each.contains("/proto/"));
         }
     }
 
@@ -67,7 +69,7 @@ class PublishedJarsIT {
             }
             assertThat(names(jar))
                     .contains(
-                            "io/filereplication/cli/node/operations.md",
+                            "io/filereplication/node/http/operations.md",
                             "META-INF/LICENSE",
                             "META-INF/licenses/progressbar/LICENSE",
                             "META-INF/licenses/jline/LICENSE")

@@ -32,13 +32,17 @@ class RatisArchitectureTest {
 
     @ParameterizedTest(name = "{0} does not depend on {1}")
     @CsvSource(textBlock = """
-                    manifest, stream client status metrics shipping plugin cli
-                    stream,   client status metrics shipping plugin cli
-                    status,   stream client metrics shipping plugin cli
-                    metrics,  stream client status shipping plugin cli
-                    client,   stream shipping plugin cli
-                    shipping, manifest stream client status metrics plugin cli
-                    plugin,   cli
+                    workaround, manifest stream client status metrics shipping membership upgrade plugin node cli
+                    manifest,   stream client status metrics shipping membership upgrade plugin node cli
+                    stream,     client status metrics shipping membership upgrade plugin node cli
+                    status,     stream client metrics shipping membership upgrade plugin node cli
+                    metrics,    stream client status shipping membership upgrade plugin node cli
+                    client,     stream shipping membership upgrade plugin node cli
+                    shipping,   manifest stream client status metrics membership upgrade plugin node cli
+                    membership, shipping upgrade plugin node cli
+                    upgrade,    shipping membership plugin node cli
+                    plugin,     node cli
+                    node,       cli
                     """)
     void doesNotDependOnThePackagesAbove(String layer, String above) {
         noClasses()
@@ -53,7 +57,8 @@ class RatisArchitectureTest {
     void everyPackageHasALayer() {
         classes()
                 .should()
-                .resideInAnyPackage(patterns("manifest stream client status metrics shipping plugin cli"))
+                .resideInAnyPackage(patterns(
+                        "workaround manifest stream client status metrics shipping membership upgrade plugin node cli"))
                 .check(CLASSES);
     }
 

@@ -1,9 +1,9 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.Amounts;
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.proto.ControlProtocol.CatchUpProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.proto.ControlProtocol.CatchUpProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.time.Duration;
 import java.util.Map;
 import picocli.CommandLine.Command;

@@ -1,8 +1,8 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.proto.ControlProtocol;
-import io.filereplication.cli.control.proto.ControlProtocol.MemberProto;
-import io.filereplication.cli.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.status.proto.StatusProtocol;
 import java.io.InputStream;
 import java.io.OutputStream;

@@ -1,7 +1,7 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.node.SettingText;
+import io.filereplication.node.config.SettingText;
+import io.filereplication.node.control.CommandFailure;
 import java.nio.file.Path;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;

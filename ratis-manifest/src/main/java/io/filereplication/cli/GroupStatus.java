@@ -1,9 +1,9 @@
 package io.filereplication.cli;
 
 import io.filereplication.NodeId;
-import io.filereplication.cli.control.Amounts;
-import io.filereplication.cli.control.Json;
-import io.filereplication.cli.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;

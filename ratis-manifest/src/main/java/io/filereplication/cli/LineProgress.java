@@ -1,6 +1,6 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.Amounts;
+import io.filereplication.node.control.Amounts;
 import io.filereplication.time.Ticker;
 import java.io.PrintStream;
 import java.time.Duration;

@@ -1,8 +1,8 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.Amounts;
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
 import java.io.Console;
 import java.io.PrintStream;
 import java.io.PrintWriter;

@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.proto.ControlProtocol.EnableFormatProto;
-import io.filereplication.cli.control.proto.ControlProtocol.JoinProto;
-import io.filereplication.cli.control.proto.ControlProtocol.LeaveProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.cli.node.PeerText;
+import io.filereplication.node.config.PeerText;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.proto.ControlProtocol.EnableFormatProto;
+import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
+import io.filereplication.node.control.proto.ControlProtocol.LeaveProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.time.Duration;
 import java.util.Map;
 import org.apache.ratis.protocol.RaftPeer;

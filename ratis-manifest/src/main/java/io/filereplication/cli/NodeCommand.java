@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.node.NodeProperties;
-import io.filereplication.cli.node.NodeSettings;
-import io.filereplication.cli.node.RunningNode;
-import io.filereplication.cli.node.SettingText;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeProperties;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.SettingText;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationNode;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;

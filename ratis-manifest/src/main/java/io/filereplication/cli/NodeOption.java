@@ -1,12 +1,12 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ControlClient;
-import io.filereplication.cli.control.ControlSocket;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.node.NodeProperties;
-import io.filereplication.cli.node.NodeSettings;
-import io.filereplication.cli.node.SettingText;
+import io.filereplication.node.config.NodeProperties;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.SettingText;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;

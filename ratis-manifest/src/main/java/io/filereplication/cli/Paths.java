@@ -1,8 +1,8 @@
 package io.filereplication.cli;
 
 import io.filereplication.FilePath;
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Converts file paths between arguments and messages. */

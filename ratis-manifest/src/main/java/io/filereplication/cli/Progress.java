@@ -1,6 +1,6 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.proto.ControlProtocol.ProgressProto;
+import io.filereplication.node.control.proto.ControlProtocol.ProgressProto;
 
 /** Shows the progress of long work: a bar on a terminal, otherwise a line every few seconds. */
 interface Progress extends AutoCloseable {

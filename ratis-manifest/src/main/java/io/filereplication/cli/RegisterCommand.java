@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.control.Json;
-import io.filereplication.cli.control.proto.ControlProtocol.FindingProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RegisterProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import picocli.CommandLine.Command;

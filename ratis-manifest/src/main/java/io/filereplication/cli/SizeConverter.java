@@ -1,6 +1,6 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.Amounts;
+import io.filereplication.node.control.Amounts;
 import picocli.CommandLine.ITypeConverter;
 
 /** Parses sizes in arguments. */

@@ -1,8 +1,8 @@
 package io.filereplication.cli;
 
 import io.filereplication.FilePath;
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;

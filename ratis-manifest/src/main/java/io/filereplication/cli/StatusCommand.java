@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ControlClient;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.control.proto.ControlProtocol.MemberProto;
-import io.filereplication.cli.control.proto.ControlProtocol.MembersProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,7 +1,7 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ExitCode;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
 import java.io.InputStream;
 import java.io.PrintStream;
 

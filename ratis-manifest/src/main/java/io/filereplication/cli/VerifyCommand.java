@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.Amounts;
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.Json;
-import io.filereplication.cli.control.proto.ControlProtocol.FindingProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.cli.control.proto.ControlProtocol.VerifyProto;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;

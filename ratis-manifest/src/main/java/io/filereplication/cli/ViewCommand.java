@@ -1,12 +1,12 @@
 package io.filereplication.cli;
 
-import io.filereplication.cli.control.CommandFailure;
-import io.filereplication.cli.control.ControlClient;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.control.Json;
-import io.filereplication.cli.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.cli.control.proto.ControlProtocol.ViewProto;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

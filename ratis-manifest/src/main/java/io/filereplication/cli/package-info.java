@@ -4,7 +4,7 @@
  * <p><b>Place in the flow:</b> above everything else. This package and its dependencies are not in the ordinary jar for
  * embedders.
  *
- * <p><b>Invariant:</b> every command ends with an {@link io.filereplication.cli.control.ExitCode}. A failed command prints one
+ * <p><b>Invariant:</b> every command ends with an {@link io.filereplication.node.control.ExitCode}. A failed command prints one
  * sentence that names the way out. Standard output contains only results.
  */
 @NullMarked

@@ -3,6 +3,7 @@ package io.filereplication.manifest;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;

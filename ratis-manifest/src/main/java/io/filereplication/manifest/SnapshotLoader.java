@@ -1,5 +1,6 @@
 package io.filereplication.manifest;
 
+import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;

@@ -2,6 +2,7 @@ package io.filereplication.manifest;
 
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.workaround.LogSegments;
 import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;

@@ -2,6 +2,9 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.membership.Admission;
+import io.filereplication.membership.FirstStart;
+import io.filereplication.membership.Joining;
 import io.filereplication.status.StatusMessages;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -10,6 +13,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -120,7 +124,11 @@ final class Entrance {
 
     /** The reason why this node takes part in nothing; empty if it does, or is still asking. */
     Optional<FileReplicationNode.Refusal> refusal() {
-        return firstStart == null ? Optional.empty() : firstStart.refusal();
+        return firstStart == null
+                ? Optional.empty()
+                : firstStart
+                        .refusal()
+                        .map(reason -> new FileReplicationNode.Refusal(reason.sentence(), reason.canJoin()));
     }
 
     /** Returns true if the log's committed entries make {@code id} a member. */
@@ -153,8 +161,9 @@ final class Entrance {
         }
 
         @Override
-        public MemberChange change() {
-            return parts.handle().changeMembers();
+        public List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
+                throws IOException, InterruptedException {
+            return parts.handle().changeMembers().whileWaiting(waiting).addInPlace(joining, timeout);
         }
     }
 }

@@ -6,6 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
+import io.filereplication.membership.FirstStart;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.time.BandwidthLimits;

@@ -2,12 +2,16 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.membership.HistoryGuard;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.AppendEntriesFix;
+import io.filereplication.workaround.InstalledSnapshotFix;
+import io.filereplication.workaround.RaftInterceptors;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;

@@ -23,6 +23,10 @@ import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
+import io.filereplication.membership.Admission;
+import io.filereplication.membership.FirstStart;
+import io.filereplication.membership.Histories;
+import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
@@ -42,6 +46,8 @@ import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.upgrade.FormatUpgrade;
+import io.filereplication.upgrade.LeaderDuties;
 import io.filereplication.wire.Credentials;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -164,7 +170,7 @@ final class GroupParts implements AutoCloseable {
         String name = self + "-" + settings.group();
         PullerConfig pull = node.settings().pull(group, settings.filter(), latencies);
         SecureRandom random = new SecureRandom();
-        members = new RaftMembership(this::server, settings);
+        members = new RaftMembership(this::server, settings.group(), settings.addresses());
         Credentials credentials = new Credentials(node.secrets(), node.clusterName(), group, self);
 
         ApplicationThreads application = closer.add(new ApplicationThreads(name));

@@ -1,8 +1,10 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
+import io.filereplication.membership.Histories;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.stream.DataStreamServing;
+import io.filereplication.workaround.LeftOverGroup;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

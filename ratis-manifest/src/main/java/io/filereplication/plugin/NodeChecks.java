@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.workaround.AppendEntriesFix;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetAddress;

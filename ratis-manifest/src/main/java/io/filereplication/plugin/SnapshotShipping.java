@@ -7,6 +7,7 @@ import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.SnapshotMembers;
 import io.filereplication.metrics.SnapshotMetrics;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.serve.FileServer;

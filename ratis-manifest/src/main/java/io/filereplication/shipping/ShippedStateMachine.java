@@ -6,6 +6,7 @@ import io.filereplication.StorageException;
 import io.filereplication.shipping.GateDecision.Situation;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
+import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -53,7 +54,8 @@ import org.slf4j.LoggerFactory;
  * <p>It also offers each new snapshot to the other members, and tells Ratis of an older one while a member still needs the log. So
  * that member finds the entries that follow its snapshot.
  */
-public final class ShippedStateMachine implements StateMachine, StateMachine.FollowerEventApi {
+public final class ShippedStateMachine
+        implements StateMachine, StateMachine.FollowerEventApi, InstalledSnapshotFix.Downloading {
     private static final Logger LOG = LoggerFactory.getLogger(ShippedStateMachine.class);
 
     /** Time between two calls of {@link #look}. */
@@ -295,6 +297,7 @@ public final class ShippedStateMachine implements StateMachine, StateMachine.Fol
     }
 
     /** The downloaded snapshot that waits for its installation, or null. */
+    @Override
     public @Nullable TermIndex downloaded() {
         Opened now = opened;
         SnapshotId ready = now == null ? null : now.parts().download().ready();

@@ -2,15 +2,15 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.control.ControlSocket;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.control.MessageChannel;
-import io.filereplication.cli.control.Offer;
-import io.filereplication.cli.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.cli.control.proto.ControlProtocol.OfferProto;
-import io.filereplication.cli.control.proto.ControlProtocol.ReplyProto;
-import io.filereplication.cli.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.cli.control.proto.ControlProtocol.UploadProto;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;

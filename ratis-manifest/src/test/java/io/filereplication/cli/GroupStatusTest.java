@@ -3,7 +3,7 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
-import io.filereplication.cli.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;

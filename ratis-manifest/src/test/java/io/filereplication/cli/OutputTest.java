@@ -3,9 +3,9 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.cli.control.Amounts;
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.control.Json;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;

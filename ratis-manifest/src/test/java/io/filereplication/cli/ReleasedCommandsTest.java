@@ -4,9 +4,9 @@ import static io.filereplication.compatibility.ReleasedList.assertStillHasAll;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.node.NodeSettings;
-import io.filereplication.cli.node.RunningNode;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
 import java.io.InputStream;
 import java.net.URI;

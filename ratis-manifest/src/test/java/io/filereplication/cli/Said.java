@@ -2,7 +2,7 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.control.ExitCode;
+import io.filereplication.node.control.ExitCode;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;

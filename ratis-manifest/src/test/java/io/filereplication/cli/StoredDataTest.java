@@ -3,8 +3,8 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.cli.node.NodeSettings;
-import io.filereplication.cli.node.RunningNode;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeSettings;
 import java.net.InetAddress;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.cli.control.ExitCode;
-import io.filereplication.cli.node.NodeSettings;
-import io.filereplication.cli.node.RunningNode;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;

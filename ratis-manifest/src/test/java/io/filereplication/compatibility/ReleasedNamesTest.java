@@ -3,11 +3,11 @@ package io.filereplication.compatibility;
 import static io.filereplication.compatibility.ReleasedList.assertStillHasAll;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.node.NodeSettings;
 import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
+import io.filereplication.node.config.NodeSettings;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
 import java.nio.file.Path;

@@ -4,11 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.Admission;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.status.JoinAnswer;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.BeforeEach;
@@ -35,8 +38,9 @@ final class AdmissionTest {
         }
 
         @Override
-        public MemberChange change() {
-            return new MemberChange(group, time);
+        public List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
+                throws IOException, InterruptedException {
+            return new MemberChange(group, time).whileWaiting(waiting).addInPlace(joining, timeout);
         }
     }
 

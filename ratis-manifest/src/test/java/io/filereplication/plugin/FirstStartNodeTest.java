@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.membership.FirstStart;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;

@@ -14,6 +14,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.upgrade.FormatUpgrade;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

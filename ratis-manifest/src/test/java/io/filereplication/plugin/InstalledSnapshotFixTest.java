@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

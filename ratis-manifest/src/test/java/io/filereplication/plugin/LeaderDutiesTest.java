@@ -14,6 +14,8 @@ import io.filereplication.manifest.Session;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.upgrade.FormatUpgrade;
+import io.filereplication.upgrade.LeaderDuties;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

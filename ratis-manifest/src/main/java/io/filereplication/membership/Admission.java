@@ -1,0 +1,129 @@
+package io.filereplication.membership;
+
+import io.filereplication.log.NodeLog;
+import io.filereplication.status.JoinAnswer;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Adds nodes that ask for it. If a member had the same address, the node takes its place, because a node that lost its disk comes back at
+ * its address under a new id:
+ *
+ * <pre>
+ *   voters n1, n2, n3          n3 has lost its disk, and n3-k4x asks to be added, from n3's address
+ *   voters n1, n2, n3-k4x      {@link #GONE} later, if n3-k4x is still there
+ * </pre>
+ *
+ * <p>{@code MemberChange} makes each change, so files are safe before and after it.
+ *
+ * <p>Thread-safe. Never blocks its callers. One change runs at a time, on a worker.
+ */
+public final class Admission {
+    private static final Logger LOG = LoggerFactory.getLogger(Admission.class);
+    /**
+     * A member is gone when another node has its address for this long. The group waits, because a member may come back after all, for
+     * example when its disk was not mounted in time. And a node that loses its disk at each start is never added.
+     */
+    public static final Duration GONE = Duration.ofSeconds(30);
+
+    /** Maximum time for one change. Afterwards, a node asks again, maybe another member. */
+    private static final Duration LIMIT = Duration.ofMinutes(1);
+
+    private final Group group;
+    private final Scheduler time;
+    private final NodeLog log;
+    /** The node that is being added. Guarded by this object, like the next fields. */
+    private @Nullable RaftPeerId joining;
+
+    private String state = "";
+    private boolean isWorking;
+
+    /** The group that nodes join. */
+    public interface Group {
+        List<RaftPeer> voters();
+
+        /** Returns if the node proves the secret. Otherwise throws the reason, which names the node. */
+        void prove(RaftPeer joining) throws IOException, InterruptedException;
+
+        /** Makes the node a voter, in place of the members at its address, and returns the voters. {@code waiting} gets the progress. */
+        List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
+                throws IOException, InterruptedException;
+    }
+
+    /** {@code time} has a worker that may wait for minutes. */
+    public Admission(Group group, Scheduler time, NodeLog log) {
+        this.group = group;
+        this.time = time;
+        this.log = log;
+    }
+
+    /** Begins to add {@code asking} if no other node is being added, and says how far that is. */
+    public synchronized JoinAnswer ask(RaftPeer asking) {
+        if (!asking.getId().equals(joining)) {
+            if (isWorking) {
+                return new JoinAnswer("it adds " + joining + " first", true);
+            }
+            joining = asking.getId();
+            state = "it begins";
+            isWorking = true;
+            time.executeSoon(() -> add(asking));
+        }
+        JoinAnswer answer = new JoinAnswer(state, isWorking);
+        if (!isWorking) {
+            // The node has heard the result. Its next request is a new one.
+            joining = null;
+        }
+        return answer;
+    }
+
+    private synchronized void state(String now, boolean goesOn) {
+        state = now;
+        isWorking = goesOn;
+    }
+
+    private void add(RaftPeer asking) {
+        String result = "it failed, see its log";
+        try {
+            group.prove(asking);
+            List<RaftPeerId> gone = othersAt(asking);
+            if (!gone.isEmpty()) {
+                state(
+                        "it waits " + GONE.toSeconds() + " s, and then removes " + gone + ", which had this address",
+                        true);
+                time.sleep(GONE);
+            }
+            List<RaftPeer> voters = group.addInPlace(asking, LIMIT, reason -> state(reason, true));
+            log.info(
+                    LOG,
+                    "added {} at {}, which asked for it{}; voters: {}",
+                    asking.getId(),
+                    asking.getAddress(),
+                    gone.isEmpty() ? "" : ", in place of " + gone,
+                    voters.stream().map(RaftPeer::getId).toList());
+            result = "it is a member";
+        } catch (IOException | IllegalArgumentException e) {
+            result = String.valueOf(e.getMessage());
+            log.failure(LOG, "did not add {}, which asked for it: {}", asking.getId(), result);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            state(result, false);
+        }
+    }
+
+    private List<RaftPeerId> othersAt(RaftPeer asking) {
+        return group.voters().stream()
+                .filter(voter -> voter.getAddress().equals(asking.getAddress()))
+                .map(RaftPeer::getId)
+                .filter(id -> !id.equals(asking.getId()))
+                .toList();
+    }
+}

@@ -1,0 +1,253 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.ReadIndexRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
+import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
+import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.Attributes;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.util.ProtoUtils;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Passes Raft's messages between members to the server only if {@link Histories} has nothing against their sender. Ratis 3.3.0 has
+ * no place for the sender's history in its messages.
+ *
+ * <p>Also refuses messages for another member. A node that lost its disk comes back at the same address under a new id. Ratis would take
+ * its confirmations for those of the old member, and count one disk twice.
+ *
+ * <p>A message waits without a thread until the decision is there. The messages of a call stay in order.
+ */
+public final class HistoryGuard extends ServerTransportFilter implements ServerInterceptor {
+    private static final Attributes.Key<Map<GroupMember, Histories.Sender>> SENDERS =
+            Attributes.Key.create("file-replication-senders");
+
+    private final Function<RaftGroupId, @Nullable Histories> groups;
+
+    /** {@code groups} returns null for a group without file replication, whose messages all pass. */
+    public HistoryGuard(Function<RaftGroupId, @Nullable Histories> groups) {
+        this.groups = groups;
+    }
+
+    private record GroupMember(RaftGroupId group, NodeId member) {}
+
+    /** Gives each new connection its own senders. */
+    @Override
+    public Attributes transportReady(Attributes connection) {
+        return connection.toBuilder().set(SENDERS, new ConcurrentHashMap<>()).build();
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        Map<GroupMember, Histories.Sender> senders = call.getAttributes().get(SENDERS);
+        boolean isOfMember = RaftServerProtocolServiceGrpc.SERVICE_NAME.equals(
+                call.getMethodDescriptor().getServiceName());
+        if (senders == null || !isOfMember) {
+            return handler.startCall(call, headers);
+        }
+        Answers<Q, R> answers = new Answers<>(call);
+        return new Messages<>(answers, handler.startCall(answers, headers), senders);
+    }
+
+    /** The answers of one call. After a refusal, the server's own answers to earlier messages are dropped. */
+    private static final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private boolean isRefused;
+
+        Answers(ServerCall<Q, R> call) {
+            super(call);
+        }
+
+        synchronized void refuse(String reason) {
+            if (!isRefused) {
+                isRefused = true;
+                super.close(Status.FAILED_PRECONDITION.withDescription(reason), new Metadata());
+            }
+        }
+
+        synchronized boolean isRefused() {
+            return isRefused;
+        }
+
+        @Override
+        public synchronized void sendMessage(R message) {
+            if (!isRefused) {
+                super.sendMessage(message);
+            }
+        }
+
+        @Override
+        public synchronized void close(Status status, Metadata trailers) {
+            if (!isRefused) {
+                super.close(status, trailers);
+            }
+        }
+    }
+
+    /** The events of one call. gRPC calls the methods one after another. */
+    private final class Messages<Q> extends ServerCall.Listener<Q> {
+        private final Answers<Q, ?> answers;
+        private final ServerCall.Listener<Q> server;
+        private final Map<GroupMember, Histories.Sender> senders;
+        /** Completes when the server has seen all earlier events. */
+        private CompletableFuture<?> earlier = CompletableFuture.completedFuture(null);
+
+        Messages(Answers<Q, ?> answers, ServerCall.Listener<Q> server, Map<GroupMember, Histories.Sender> senders) {
+            this.answers = answers;
+            this.server = server;
+            this.senders = senders;
+        }
+
+        @Override
+        public void onMessage(Q message) {
+            CompletableFuture<Optional<String>> refusal = refusal(message, senders);
+            if (earlier.isDone() && refusal.isDone()) {
+                pass(message, refusal.join());
+            } else {
+                earlier = earlier.thenCombine(refusal, (done, reason) -> reason)
+                        .thenAccept(reason -> whole(() -> pass(message, reason)));
+            }
+        }
+
+        private void pass(Q message, Optional<String> refusal) {
+            refusal.ifPresent(answers::refuse);
+            if (!answers.isRefused()) {
+                server.onMessage(message);
+            }
+        }
+
+        @Override
+        public void onHalfClose() {
+            after(() -> {
+                if (!answers.isRefused()) {
+                    server.onHalfClose();
+                }
+            });
+        }
+
+        @Override
+        public void onCancel() {
+            after(server::onCancel);
+        }
+
+        @Override
+        public void onComplete() {
+            after(server::onComplete);
+        }
+
+        @Override
+        public void onReady() {
+            after(server::onReady);
+        }
+
+        private void after(Runnable event) {
+            if (earlier.isDone()) {
+                event.run();
+            } else {
+                earlier = earlier.thenRun(() -> whole(event));
+            }
+        }
+
+        /** Runs a late event. gRPC would end the call after an exception, and so does this method. */
+        private void whole(Runnable event) {
+            try {
+                event.run();
+            } catch (RuntimeException e) {
+                answers.refuse(String.valueOf(e.getMessage()));
+            }
+        }
+    }
+
+    private CompletableFuture<Optional<String>> refusal(Object message, Map<GroupMember, Histories.Sender> senders) {
+        RaftRpcRequestProto request = request(message);
+        RaftGroupId group = request == null
+                ? null
+                : RaftGroupId.valueOf(request.getRaftGroupId().getId());
+        Histories histories = group == null ? null : groups.apply(group);
+        if (request == null || group == null || histories == null) {
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+        NodeId from = NodeId.of(request.getRequestorId().toStringUtf8());
+        String to = request.getReplyId().toStringUtf8();
+        if (!to.equals(histories.self().value())) {
+            return CompletableFuture.completedFuture(
+                    Optional.of(from + " sent this to " + to + ", but " + histories.self() + " has this address now"));
+        }
+        Histories.Sender sender =
+                senders.computeIfAbsent(new GroupMember(group, from), unused -> new Histories.Sender());
+        CompletableFuture<Optional<String>> refusal =
+                histories.refusal(sender, from, address(message, request.getRequestorId()), isAdding(message));
+        if (message instanceof RequestVoteRequestProto vote && !vote.hasCandidateLastEntry() && histories.hasOwn()) {
+            // Such a candidate gets no vote. But Ratis would take a node that waits to be added for a removed one, and
+            // close it.
+            return refusal.thenApply(reason -> reason.or(() -> Optional.of(from + " has an empty log")));
+        }
+        return refusal;
+    }
+
+    /** Returns true for entries and snapshots from a leader whose configuration does not have this node yet. */
+    private static boolean isAdding(Object message) {
+        if (message instanceof InstallSnapshotRequestProto snapshot) {
+            ByteString self = snapshot.getServerRequest().getReplyId();
+            return snapshot.hasLastRaftConfigurationLogEntryProto()
+                    && snapshot.getLastRaftConfigurationLogEntryProto().getConfigurationEntry().getPeersList().stream()
+                            .noneMatch(peer -> peer.getId().equals(self));
+        }
+        return message instanceof AppendEntriesRequestProto entries && entries.getInitializing();
+    }
+
+    private static @Nullable RaftRpcRequestProto request(Object message) {
+        if (message instanceof AppendEntriesRequestProto entries) {
+            return entries.getServerRequest();
+        } else if (message instanceof RequestVoteRequestProto vote) {
+            return vote.getServerRequest();
+        } else if (message instanceof InstallSnapshotRequestProto snapshot) {
+            return snapshot.getServerRequest();
+        } else if (message instanceof StartLeaderElectionRequestProto election) {
+            return election.getServerRequest();
+        } else if (message instanceof ReadIndexRequestProto read) {
+            return read.getServerRequest();
+        }
+        return null;
+    }
+
+    /** Returns the sender's address from its message, or null. */
+    private static @Nullable RaftPeer address(Object message, ByteString sender) {
+        Iterable<RaftPeerProto> peers = message instanceof AppendEntriesRequestProto entries
+                ? entries.getCommitInfosList().stream()
+                        .map(CommitInfoProto::getServer)
+                        .toList()
+                : message instanceof InstallSnapshotRequestProto snapshot
+                        ? snapshot.getLastRaftConfigurationLogEntryProto()
+                                .getConfigurationEntry()
+                                .getPeersList()
+                        : List.of();
+        for (RaftPeerProto peer : peers) {
+            if (peer.getId().equals(sender)) {
+                return ProtoUtils.toRaftPeer(peer);
+            }
+        }
+        return null;
+    }
+}

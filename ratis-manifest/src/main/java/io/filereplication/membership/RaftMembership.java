@@ -1,0 +1,157 @@
+package io.filereplication.membership;
+
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.stream.DataStreamAddresses;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The group's voters and listeners, from the Raft configuration. While the configuration is changing, the members of the previous
+ * one are included. Empty before the server exists. The addresses in the configuration date from its last change, so
+ * the addresses in the settings take precedence.
+ */
+public final class RaftMembership implements Membership, DataStreamAddresses {
+    private final Supplier<@Nullable RaftServer> server;
+    private final RaftGroupId group;
+    /** Addresses that take precedence over those in the configuration. */
+    private final Map<RaftPeerId, RaftPeer> addresses;
+    /** Cache of the members, which are needed for every file. A configuration object never changes, so the cache is valid for the same object. */
+    private volatile @Nullable Seen last;
+    /** A node that wants to join. Files are not exchanged with it yet, but it proves the secret at this address. */
+    private volatile @Nullable RaftPeer guest;
+
+    private record Seen(RaftConfiguration configuration, Set<NodeId> members) {}
+
+    public RaftMembership(Supplier<@Nullable RaftServer> server, RaftGroupId group, Collection<RaftPeer> addresses) {
+        this.server = server;
+        this.group = group;
+        this.addresses = addresses.stream().collect(Collectors.toMap(RaftPeer::getId, peer -> peer));
+    }
+
+    @Override
+    public Set<NodeId> members() {
+        RaftConfiguration configuration = configuration();
+        if (configuration == null) {
+            return Set.of();
+        }
+        Seen seen = last;
+        if (seen == null || seen.configuration() != configuration) {
+            seen = new Seen(configuration, membersOf(configuration));
+            last = seen;
+        }
+        return seen.members();
+    }
+
+    @Override
+    public Set<NodeId> voters() {
+        return peers(RaftPeerRole.FOLLOWER).stream().map(RaftMembership::id).collect(Collectors.toUnmodifiableSet());
+    }
+
+    private static Set<NodeId> membersOf(RaftConfiguration configuration) {
+        Set<NodeId> members = new TreeSet<>();
+        configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> members.add(id(peer)));
+        configuration.getAllPeers(RaftPeerRole.LISTENER).forEach(peer -> members.add(id(peer)));
+        return Collections.unmodifiableSet(members);
+    }
+
+    /** Makes the addresses of a node known that is not a member yet. */
+    public void expect(RaftPeer joining) {
+        guest = joining;
+    }
+
+    @Override
+    public @Nullable RaftPeer peer(NodeId id) {
+        RaftConfiguration configuration = configuration();
+        RaftPeer member = configuration == null
+                ? null
+                : configuration.getPeer(RaftPeerId.valueOf(id.value()), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
+        if (member != null) {
+            return where(member);
+        }
+        RaftPeer expected = guest;
+        return expected != null && id(expected).equals(id) ? expected : null;
+    }
+
+    /** Voters and listeners of the current configuration. */
+    public List<RaftPeer> all() {
+        List<RaftPeer> all = new ArrayList<>(peers(RaftPeerRole.FOLLOWER));
+        all.addAll(peers(RaftPeerRole.LISTENER));
+        return all;
+    }
+
+    /**
+     * Nodes that the settings list as members, but that the group never had. {@code hasWritten} tells if a node has written to the
+     * group's log, as every member does. A removed member may stay listed, and a new member need not be listed. Empty while this
+     * node is not a member itself.
+     */
+    public Set<NodeId> listedButNeverMembers(Predicate<NodeId> hasWritten) {
+        Set<NodeId> members = members();
+        return members.isEmpty()
+                ? Set.of()
+                : addresses.values().stream()
+                        .map(RaftMembership::id)
+                        .filter(id -> !members.contains(id) && !hasWritten.test(id))
+                        .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Voters, listeners, and the other nodes whose addresses the settings list. */
+    public List<RaftPeer> allAndListed() {
+        Map<RaftPeerId, RaftPeer> all = new LinkedHashMap<>(addresses);
+        all().forEach(peer -> all.put(peer.getId(), peer));
+        return List.copyOf(all.values());
+    }
+
+    /** The members with this role in the current configuration. */
+    public List<RaftPeer> peers(RaftPeerRole role) {
+        RaftConfiguration configuration = configuration();
+        return configuration == null
+                ? List.of()
+                : configuration.getCurrentPeers(role).stream().map(this::where).toList();
+    }
+
+    /** Returns {@code member} with the addresses that this node uses for it. */
+    private RaftPeer where(RaftPeer member) {
+        RaftPeer moved = addresses.get(member.getId());
+        return moved == null
+                ? member
+                : RaftPeer.newBuilder(moved)
+                        .setPriority(member.getPriority())
+                        .setStartupRole(member.getStartupRole())
+                        .build();
+    }
+
+    private static NodeId id(RaftPeer peer) {
+        return NodeId.of(peer.getId().toString());
+    }
+
+    private @Nullable RaftConfiguration configuration() {
+        RaftServer running = server.get();
+        if (running == null) {
+            return null;
+        }
+        try {
+            return running.getDivision(group).getRaftConf();
+        } catch (IOException e) {
+            // This server does not serve the group (any more), so this node knows no members.
+            return null;
+        }
+    }
+}

@@ -1,0 +1,98 @@
+package io.filereplication.membership;
+
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.stream.DataStreamAddresses;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.ProtoUtils;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The nodes that exchange snapshots of a group: its members, and nodes that are about to become members. A new voter needs a snapshot
+ * before the group accepts it. Until then only the leader knows the new one, and the new one knows the members only from the leader.
+ */
+public final class SnapshotMembers implements Membership, DataStreamAddresses {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotMembers.class);
+
+    private final NodeId self;
+    private final RaftGroupId group;
+    private final RaftServer server;
+    /** The addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the leader. */
+    private final List<RaftPeer> addresses;
+    /** The members that a leader has named in its question for an installation. Newer than this node's configuration, which may be empty. */
+    private volatile Collection<RaftPeer> named = List.of();
+
+    public SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, List<RaftPeer> addresses) {
+        this.self = self;
+        this.group = group;
+        this.server = server;
+        this.addresses = addresses;
+    }
+
+    public void named(Collection<RaftPeer> members) {
+        named = List.copyOf(members);
+    }
+
+    @Override
+    public Set<NodeId> members() {
+        return peers().keySet();
+    }
+
+    /** The nodes that can be asked for snapshots. */
+    public List<NodeId> others() {
+        Map<NodeId, RaftPeer> all = peers();
+        named.forEach(peer -> all.put(id(peer), peer));
+        all.remove(self);
+        return List.copyOf(all.keySet());
+    }
+
+    @Override
+    public @Nullable RaftPeer peer(NodeId id) {
+        return Stream.concat(addresses.stream(), named.stream())
+                .filter(peer -> id(peer).equals(id))
+                .findFirst()
+                .orElseGet(() -> peers().get(id));
+    }
+
+    /** Voters and listeners, and on the leader the nodes that it is adding. Empty if the server does not serve the group. */
+    private Map<NodeId, RaftPeer> peers() {
+        Map<NodeId, RaftPeer> peers = new LinkedHashMap<>();
+        try {
+            RaftServer.Division division = server.getDivision(group);
+            if (division.getInfo().isLeader()) {
+                for (ServerRpcProto follower :
+                        division.getInfo().getRoleInfoProto().getLeaderInfo().getFollowerInfoList()) {
+                    add(ProtoUtils.toRaftPeer(follower.getId()), peers);
+                }
+            }
+            RaftConfiguration configuration = division.getRaftConf();
+            configuration.getAllPeers(RaftPeerRole.LISTENER).forEach(peer -> add(peer, peers));
+            configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> add(peer, peers));
+        } catch (IOException e) {
+            LOG.debug("{} does not serve group {}", server.getId(), group, e);
+        }
+        return peers;
+    }
+
+    private static void add(RaftPeer peer, Map<NodeId, RaftPeer> peers) {
+        peers.put(id(peer), peer);
+    }
+
+    private static NodeId id(RaftPeer peer) {
+        return NodeId.of(peer.getId().toString());
+    }
+}

@@ -1,0 +1,174 @@
+package io.filereplication.node;
+
+import io.filereplication.node.command.ControlServer;
+import io.filereplication.node.command.Requests;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.Readers;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.http.HttpEndpoint;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.RaftHealth;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** A running node with its control socket and HTTP endpoint. Thread-safe. */
+public final class RunningNode implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(RunningNode.class);
+
+    private final Deque<AutoCloseable> parts = new ArrayDeque<>();
+    private Supplier<Optional<RaftHealth.Problem>> raftProblem = Optional::empty;
+    private Supplier<Optional<FileReplicationNode.Refusal>> refusal = Optional::empty;
+    private @Nullable InetSocketAddress http;
+
+    private RunningNode() {}
+
+    /** Starts everything. On failure nothing stays running. */
+    public static RunningNode start(NodeSettings settings) throws CommandFailure {
+        RunningNode running = new RunningNode();
+        boolean started = false;
+        try {
+            running.open(settings);
+            started = true;
+            return running;
+        } catch (IllegalArgumentException e) {
+            // A name server can be late after a boot, so a restart may help.
+            boolean mayPass = e.getCause() instanceof UnknownHostException;
+            throw new CommandFailure(mayPass ? ExitCode.FAILED : ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        } catch (AccessDeniedException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This user may not use " + e.getFile()
+                            + ": change its owner, or name another place in the settings",
+                    e);
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        } finally {
+            if (!started) {
+                running.close();
+            }
+        }
+    }
+
+    private static ClusterSecrets secrets(@Nullable Path file) throws CommandFailure {
+        try {
+            return file == null ? ClusterSecrets.fromEnvironment() : ClusterSecrets.fromFile(file);
+        } catch (NoSuchFileException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "There is no secrets file " + file
+                            + ": make one with 'secret generate' and copy it to every member, or name another file with --secrets",
+                    e);
+        } catch (AccessDeniedException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This user may not read the secrets file " + file + " (" + NodeSettings.SECRETS
+                            + "): run the node as its owner, or change the owner",
+                    e);
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.USAGE, NodeSettings.SECRETS + " is refused: " + e.getMessage(), e);
+        }
+    }
+
+    /** Only the owner may read the directory, because its files may be private. */
+    private static void create(Path directory) throws IOException, CommandFailure {
+        try {
+            Files.createDirectories(
+                    directory, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        } catch (AccessDeniedException e) {
+            throw e;
+        } catch (FileSystemException e) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The directory " + directory + " cannot be made"
+                            + (e.getReason() == null ? "" : " (" + e.getReason() + ")")
+                            + ": make it, or name another place in the settings",
+                    e);
+        }
+    }
+
+    private void open(NodeSettings settings) throws IOException, CommandFailure {
+        ClusterSecrets secrets = secrets(settings.secrets());
+        for (Path directory : new Path[] {settings.socket().getParent(), settings.files(), settings.raft()}) {
+            if (directory != null && !Files.exists(directory)) {
+                create(directory);
+            }
+        }
+        Readers readers = settings.readers();
+        if (readers != null) {
+            readers.admitTo(settings.files());
+        }
+        FileReplicationNode node = part(FileReplicationNode.newBuilder()
+                .setPeer(settings.self())
+                .setGroup(settings.group())
+                .setAddresses(settings.peers())
+                .setJoining(settings.joins())
+                .setStorageRoot(settings.files())
+                .setRaftDirectory(settings.raft())
+                .setClusterName(settings.cluster())
+                .setSecrets(secrets)
+                .setProperties(settings.properties())
+                .setParameters(settings.parameters())
+                .build());
+        node.start();
+        raftProblem = node.group()::raftProblem;
+        refusal = node::refused;
+        part(ControlServer.listen(settings.socket(), new Requests(node, settings.files())));
+        InetSocketAddress address = settings.http();
+        if (address != null) {
+            http = part(HttpEndpoint.open(node, address)).address();
+        }
+        LOG.info(
+                "{}: answers commands at {}, HTTP {}",
+                node,
+                settings.socket(),
+                http == null ? "off" : "at " + http.getAddress().getHostAddress() + ":" + http.getPort());
+    }
+
+    private <T extends AutoCloseable> T part(T part) {
+        parts.push(part);
+        return part;
+    }
+
+    /** The reason why this node cannot work again without a restart; empty if it works or may recover. */
+    public Optional<String> needsRestart() {
+        return raftProblem.get().filter(RaftHealth.Problem::needsRestart).map(RaftHealth.Problem::sentence);
+    }
+
+    /** The reason why this node takes part in nothing, and a restart does not help; empty if it takes part. */
+    public Optional<FileReplicationNode.Refusal> refusal() {
+        return refusal.get();
+    }
+
+    /** The address of the HTTP endpoint, or null. */
+    public @Nullable InetSocketAddress http() {
+        return http;
+    }
+
+    /** Closes everything in the reverse order of the start. Idempotent. */
+    @Override
+    public synchronized void close() {
+        for (AutoCloseable part = parts.poll(); part != null; part = parts.poll()) {
+            try {
+                part.close();
+            } catch (Exception e) {
+                LOG.warn("{} did not close cleanly", part, e);
+            }
+        }
+    }
+}

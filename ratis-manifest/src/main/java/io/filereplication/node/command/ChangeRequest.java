@@ -1,0 +1,288 @@
+package io.filereplication.node.command;
+
+import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.StorageException;
+import io.filereplication.client.SourceFile;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
+import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.node.control.proto.ControlProtocol.PutProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.time.Deadline;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.channels.NonWritableChannelException;
+import java.nio.channels.ReadableByteChannel;
+import java.nio.channels.SeekableByteChannel;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** Makes one change of put, restored and deleted files. Optionally waits until other members hold the files too. */
+final class ChangeRequest {
+    private static final Duration POLL = Duration.ofMillis(200);
+    /** Maximum time until a deleted file loses its path on this node. */
+    private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
+
+    private final FileReplicationNode node;
+
+    ChangeRequest(FileReplicationNode node) {
+        this.node = node;
+    }
+
+    DoneProto carryOut(ChangeProto request, Conversation conversation)
+            throws IOException, StorageException, InterruptedException, CommandFailure, HungUpException,
+                    ExecutionException {
+        List<FilePath> deletes = paths(request.getDeletesList());
+        List<FilePath> restores = paths(request.getRestoresList());
+        Waiting waiting = new Waiting(node, conversation);
+        boolean mayBeBehind = request.getExpectedCount() > 0
+                || !restores.isEmpty()
+                || deletes.stream().anyMatch(path -> node.group().manifest().get(path) == null);
+        if (mayBeBehind) {
+            Void unused = waiting.await(node.files().awaitCurrent());
+        }
+        List<FilePath> there = deletes.stream()
+                .filter(path -> node.group().manifest().get(path) != null)
+                .toList();
+        List<DeletedFile> restored = new ArrayList<>();
+        for (FilePath path : restores) {
+            DeletedFile file = findDeleted(path, conversation);
+            if (file != null) {
+                restored.add(file);
+            }
+        }
+        List<FileEntry> entries = List.of();
+        List<ByteString> damaged = new ArrayList<>();
+        if (request.getPutsCount() + restored.size() + there.size() > 0) {
+            try (FileChange change = node.files().change()) {
+                Map<FilePath, Optional<FileEntry>> expected = new LinkedHashMap<>();
+                for (ExpectProto each : request.getExpectedList()) {
+                    FilePath path = FilePath.ofUtf8(each.getPath().toByteArray());
+                    expected.put(path, requirePresent(path, each.getVersion()));
+                }
+                for (PutProto put : request.getPutsList()) {
+                    if (!put(put, change, conversation)) {
+                        damaged.add(put.getPath());
+                        expected.remove(FilePath.ofUtf8(put.getPath().toByteArray()));
+                    }
+                }
+                expected.forEach((path, present) -> change.expect(path, present.orElse(null)));
+                for (DeletedFile file : restored) {
+                    change.restore(file);
+                }
+                there.forEach(change::delete);
+                if (request.getCopies() > 0) {
+                    change.copies(request.getCopies());
+                }
+                boolean isEmpty = damaged.size() == request.getPutsCount() && restored.isEmpty() && there.isEmpty();
+                entries = isEmpty ? List.of() : waiting.await(change.commitAsync());
+            }
+        }
+        for (FilePath path : deletes) {
+            conversation.finding(ByteString.copyFrom(path.toUtf8()), there.contains(path) ? "removed" : "absent");
+        }
+        for (FilePath path : restores) {
+            if (restored.stream().noneMatch(file -> file.entry().path().equals(path))) {
+                conversation.finding(ByteString.copyFrom(path.toUtf8()), "not kept");
+            }
+        }
+        for (ByteString path : damaged) {
+            conversation.finding(path, "damaged");
+        }
+        Requests.entries(entries, conversation);
+        boolean areAllFound = damaged.isEmpty() && there.size() == deletes.size() && restored.size() == restores.size();
+        return Conversation.done(areAllFound ? ExitCode.OK : ExitCode.NOT_FOUND, Map.of());
+    }
+
+    /**
+     * Copies the file that the command offers. If this node does not see the file, the command uploads the bytes.
+     *
+     * @return false if the file comes from a backup and is damaged; the change then does not have the file
+     */
+    private static boolean put(PutProto put, FileChange change, Conversation conversation)
+            throws IOException, StorageException, HungUpException {
+        OfferProto offer = conversation.nextUpload().getOffer();
+        try (FileChannel offered = Offer.open(offer)) {
+            boolean isWhole = true;
+            if (offered != null) {
+                SourceFile source = SourceFile.look(Path.of(offer.getPath()));
+                isWhole = put(put, change, new Watched(offered, conversation));
+                source.requireUnchanged(offered.position());
+            }
+            conversation.reply(
+                    ReplyProto.newBuilder().setCopied(offered != null).build());
+            return offered == null ? put(put, change, new Uploads(conversation)) : isWhole;
+        }
+    }
+
+    private static boolean put(PutProto put, FileChange change, ReadableByteChannel source)
+            throws IOException, StorageException {
+        if (!put.hasEntry()) {
+            change.put(FilePath.ofUtf8(put.getPath().toByteArray()), source, Attributes.of(put.getAttributesMap()));
+            return true;
+        }
+        try {
+            change.restore(ManifestCodec.entry(put.getEntry()), source);
+            return true;
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.CHANGED) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    private static List<FilePath> paths(List<ByteString> utf8) {
+        return utf8.stream()
+                .map(path -> FilePath.ofUtf8(path.toByteArray()))
+                .distinct()
+                .toList();
+    }
+
+    /** Returns the last deleted file of {@code path}, or null if this node keeps none. */
+    private @Nullable DeletedFile findDeleted(FilePath path, Conversation conversation)
+            throws CommandFailure, InterruptedException, HungUpException {
+        Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
+        while (true) {
+            FileEntry present = node.group().manifest().get(path);
+            if (present != null) {
+                throw new CommandFailure(
+                        ExitCode.REFUSED,
+                        path + " is registered with version " + present.lsn()
+                                + ". Nothing was done: delete it first, or leave it out");
+            }
+            DeletedFile last = null;
+            for (DeletedFile file : node.files().deleted(path.value())) {
+                last = file.entry().path().equals(path) ? file : last;
+            }
+            boolean isOnItsWay =
+                    last == null && node.group().members().here(path).held() != null;
+            if (!isOnItsWay || deadline.isOver()) {
+                return last;
+            }
+            conversation.progress("waiting for the delete of " + path, 0, 0, false);
+            conversation.pause(POLL);
+        }
+    }
+
+    /** Returns the registered entry if it has the expected version, which is empty if nothing may be registered. */
+    private Optional<FileEntry> requirePresent(FilePath path, String expected) throws CommandFailure {
+        FileEntry present = node.group().manifest().get(path);
+        String version = present == null ? "" : present.lsn().toString();
+        if (!version.equals(expected)) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    path + (present == null ? " is not registered" : " has version " + version) + ", not "
+                            + (expected.isEmpty() ? "absent" : expected)
+                            + ". Nothing was done: check the file with 'stat' first");
+        }
+        return Optional.ofNullable(present);
+    }
+
+    /** An offered file. The command sees the progress of the copy, and can cancel the copy by closing the connection. */
+    private record Watched(FileChannel file, Conversation conversation) implements SeekableByteChannel {
+        @Override
+        public int read(ByteBuffer target) throws IOException {
+            int bytes = file.read(target);
+            if (bytes > 0) {
+                try {
+                    conversation.progress("putting", file.position(), file.size(), true);
+                } catch (HungUpException e) {
+                    throw e.why();
+                }
+            }
+            return bytes;
+        }
+
+        @Override
+        public long size() throws IOException {
+            return file.size();
+        }
+
+        @Override
+        public long position() throws IOException {
+            return file.position();
+        }
+
+        @Override
+        public SeekableByteChannel position(long position) {
+            throw new NonWritableChannelException();
+        }
+
+        @Override
+        public int write(ByteBuffer bytes) {
+            throw new NonWritableChannelException();
+        }
+
+        @Override
+        public SeekableByteChannel truncate(long size) {
+            throw new NonWritableChannelException();
+        }
+
+        @Override
+        public boolean isOpen() {
+            return file.isOpen();
+        }
+
+        @Override
+        public void close() throws IOException {
+            file.close();
+        }
+    }
+
+    /** The uploads of one file as a channel. The channel ends after the file's last upload. */
+    private static final class Uploads implements ReadableByteChannel {
+        private final Conversation conversation;
+        private ByteBuffer rest = ByteBuffer.allocate(0);
+        private boolean last;
+
+        Uploads(Conversation conversation) {
+            this.conversation = conversation;
+        }
+
+        @Override
+        public int read(ByteBuffer target) throws IOException {
+            while (!rest.hasRemaining() && !last) {
+                UploadProto upload = conversation.nextUpload();
+                rest = upload.getData().asReadOnlyByteBuffer();
+                last = upload.getLast();
+            }
+            if (!rest.hasRemaining()) {
+                return -1;
+            }
+            int bytes = Math.min(rest.remaining(), target.remaining());
+            target.put(rest.slice(rest.position(), bytes));
+            rest.position(rest.position() + bytes);
+            return bytes;
+        }
+
+        @Override
+        public boolean isOpen() {
+            return true;
+        }
+
+        @Override
+        public void close() {}
+    }
+}

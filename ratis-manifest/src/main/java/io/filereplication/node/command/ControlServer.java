@@ -1,0 +1,228 @@
+package io.filereplication.node.command;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.ThreadScheduler;
+import java.io.IOException;
+import java.nio.channels.ClosedChannelException;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.UserPrincipal;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Accepts connections of commands from this user only, at most {@value #CONNECTIONS} at once, each on its own thread. Closing the
+ * server closes all connections.
+ *
+ * <p>If somebody deletes the socket, the server makes it again. Two nodes with the same directory do not compete for the socket: the
+ * second one does not get the lock of the storage root, and ends before it listens.
+ */
+public final class ControlServer implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(ControlServer.class);
+    static final int CONNECTIONS = 16;
+
+    private static final Duration AFTER_FAILURE = Duration.ofMillis(100);
+    /** How often to check that the socket is still there. Programs that clean up temporary files delete sockets. */
+    private static final Duration CHECK = Duration.ofSeconds(1);
+
+    private final Path path;
+    private volatile ServerSocketChannel server;
+    /** Identifies the socket's file, so that no socket of another node is deleted. */
+    private volatile @Nullable Object file;
+
+    private volatile boolean closed;
+    private final UserPrincipal owner;
+    private final String name;
+    private final Scheduler scheduler;
+    private final Commands commands;
+    private final Set<SocketChannel> connections = ConcurrentHashMap.newKeySet();
+
+    /** Handles a connection until it ends. */
+    @FunctionalInterface
+    interface Commands {
+        void answer(SocketChannel connection) throws IOException;
+    }
+
+    private ControlServer(
+            Path path,
+            ServerSocketChannel server,
+            UserPrincipal owner,
+            String name,
+            Scheduler scheduler,
+            Commands commands) {
+        this.path = path;
+        this.server = server;
+        this.owner = owner;
+        this.name = name;
+        this.scheduler = scheduler;
+        this.commands = commands;
+        this.file = identity();
+    }
+
+    private @Nullable Object identity() {
+        try {
+            return Files.readAttributes(path, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
+                    .fileKey();
+        } catch (IOException e) {
+            return null; // deleted in the meantime
+        }
+    }
+
+    public static ControlServer listen(Path path, Requests requests) throws CommandFailure, IOException {
+        Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
+        String name = requests + ": control socket " + path;
+        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).answer(requests));
+    }
+
+    /**
+     * Listens at {@code path}. {@code scheduler} needs one worker more than {@value #CONNECTIONS}, and is closed with this
+     * server. {@code name} is used in log lines.
+     */
+    public static ControlServer listen(Path path, String name, Scheduler scheduler, Commands commands)
+            throws CommandFailure, IOException {
+        ServerSocketChannel listening = ControlSocket.listen(path);
+        boolean accepting = false;
+        try {
+            ControlServer server = new ControlServer(path, listening, Files.getOwner(path), name, scheduler, commands);
+            scheduler.execute(server::acceptAll);
+            accepting = true;
+            return server;
+        } finally {
+            if (!accepting) {
+                scheduler.close();
+                listening.close();
+                Files.deleteIfExists(path);
+            }
+        }
+    }
+
+    private void acceptAll() {
+        try (Selector selector = Selector.open()) {
+            register(selector);
+            while (!closed) {
+                selector.select(CHECK.toMillis());
+                selector.selectedKeys().clear();
+                if (!closed && Files.notExists(path, LinkOption.NOFOLLOW_LINKS)) {
+                    listenAgain(selector);
+                }
+                acceptOne();
+            }
+        } catch (IOException e) {
+            if (!closed) {
+                LOG.error("{}: accepts no more commands until a restart", this, e);
+            }
+        }
+    }
+
+    private void register(Selector selector) throws IOException {
+        server.configureBlocking(false);
+        server.register(selector, SelectionKey.OP_ACCEPT);
+    }
+
+    private void listenAgain(Selector selector) throws IOException {
+        try {
+            ServerSocketChannel deleted = server;
+            server = ControlSocket.listenAgain(path);
+            deleted.close();
+            file = identity();
+            register(selector);
+            LOG.warn("{}: somebody deleted the socket, so it was made again", this);
+        } catch (CommandFailure e) {
+            // For example, the directory is gone too. The next check tries again.
+            LOG.debug("{}: the deleted socket could not be made again", this, e);
+        }
+    }
+
+    private void acceptOne() {
+        try {
+            SocketChannel connection = server.accept();
+            if (connection != null) {
+                accept(connection);
+            }
+        } catch (ClosedChannelException e) {
+            LOG.debug("{}: closed while it waited for commands", this, e);
+        } catch (IOException | RejectedExecutionException e) {
+            LOG.warn("{}: a connection of a command could not be accepted", this, e);
+            pause();
+        }
+    }
+
+    /** Waits after a failure, because a cause such as too many open files may persist. */
+    private void pause() {
+        try {
+            scheduler.sleep(AFTER_FAILURE);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void accept(SocketChannel connection) throws IOException {
+        boolean served = false;
+        try {
+            if (!ControlSocket.isOwn(connection, owner)) {
+                LOG.warn("{}: a connection of another user was refused", this);
+            } else if (connections.size() >= CONNECTIONS) {
+                // Does not read, because the other end could block this thread.
+                MessageChannel refused = new MessageChannel(connection);
+                refused.sendGreeting();
+                refused.send(ControlSocket.failure(
+                        ExitCode.FAILED,
+                        "The node already runs " + CONNECTIONS + " commands: try again when one has ended",
+                        ""));
+            } else {
+                connections.add(connection);
+                scheduler.execute(() -> serve(connection));
+                served = true;
+            }
+        } finally {
+            if (!served) {
+                connections.remove(connection);
+                connection.close();
+            }
+        }
+    }
+
+    private void serve(SocketChannel connection) {
+        try (connection) {
+            commands.answer(connection);
+        } catch (IOException e) {
+            LOG.debug("{}: a connection to a command broke", this, e);
+        } finally {
+            connections.remove(connection);
+        }
+    }
+
+    @Override
+    public void close() throws IOException {
+        closed = true;
+        server.close();
+        for (SocketChannel connection : connections) {
+            connection.close();
+        }
+        scheduler.close();
+        Object found = identity();
+        if (found != null && found.equals(file)) {
+            Files.deleteIfExists(path);
+        }
+    }
+
+    @Override
+    public String toString() {
+        return name;
+    }
+}

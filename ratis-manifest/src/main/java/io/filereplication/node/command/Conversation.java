@@ -1,0 +1,178 @@
+package io.filereplication.node.command;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.ProgressProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler;
+import java.io.EOFException;
+import java.io.IOException;
+import java.nio.channels.SocketChannel;
+import java.time.Duration;
+import java.util.Map;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The node's end of one connection. Closes the connection if the command neither reads nor writes for too long. Not thread-safe. */
+final class Conversation {
+    private static final Logger LOG = LoggerFactory.getLogger(Conversation.class);
+    /** Maximum silence before a greeting and between two requests. */
+    private static final Duration IDLE_LIMIT = Duration.ofSeconds(30);
+    /** Maximum silence during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
+    private static final Duration STALL_LIMIT = Duration.ofMinutes(5);
+
+    private final SocketChannel connection;
+    private final MessageChannel channel;
+    private final Scheduler scheduler;
+
+    Conversation(SocketChannel connection, Scheduler scheduler) {
+        this.connection = connection;
+        this.channel = new MessageChannel(connection);
+        this.scheduler = scheduler;
+    }
+
+    /** Handles one request after another, until a request fails or the command closes the connection. */
+    void answer(Requests requests) throws IOException {
+        Scheduler.Cancellable guard = scheduler.schedule(IDLE_LIMIT, this::hangUp);
+        try {
+            channel.greet();
+        } finally {
+            guard.cancel();
+        }
+        while (true) {
+            ByteString message = receive(IDLE_LIMIT);
+            if (message == null) {
+                return;
+            }
+            try {
+                DoneProto done = requests.carryOut(RequestProto.parseFrom(message), this);
+                send(ReplyProto.newBuilder().setDone(done).build());
+            } catch (InvalidProtocolBufferException e) {
+                send(ControlSocket.failure(
+                        ExitCode.FAILED, "The request is invalid: use the command line of the node's build", ""));
+                return;
+            } catch (HungUpException e) {
+                throw e.why();
+            } catch (CommandFailure e) {
+                send(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));
+                return;
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return;
+            } catch (RuntimeException e) {
+                LOG.warn("{}: a command failed", requests, e);
+                send(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + e, Failures.trace(e)));
+                return;
+            }
+        }
+    }
+
+    /** The connection is no longer usable. This is never a failure of the node. */
+    static final class HungUpException extends Exception {
+        private static final long serialVersionUID = 1L;
+
+        HungUpException(IOException why) {
+            super(why);
+        }
+
+        IOException why() {
+            return getCause() instanceof IOException cause ? cause : new IOException(getCause());
+        }
+    }
+
+    /** Returns the command's next upload. The command must not close the connection before the last one. */
+    UploadProto nextUpload() throws IOException {
+        ByteString message = receive(STALL_LIMIT);
+        if (message == null) {
+            throw new EOFException("The command closed the connection before it had sent the whole file");
+        }
+        return UploadProto.parseFrom(message);
+    }
+
+    void reply(ReplyProto reply) throws HungUpException {
+        try {
+            send(reply);
+        } catch (IOException e) {
+            throw new HungUpException(e);
+        }
+    }
+
+    void data(ByteString data) throws HungUpException {
+        reply(ReplyProto.newBuilder().setData(data).build());
+    }
+
+    void progress(String task, long done, long total, boolean bytes) throws HungUpException {
+        reply(ReplyProto.newBuilder()
+                .setProgress(ProgressProto.newBuilder()
+                        .setTask(task)
+                        .setDone(done)
+                        .setTotal(total)
+                        .setBytes(bytes))
+                .build());
+    }
+
+    void finding(ByteString path, String outcome) throws HungUpException {
+        reply(ReplyProto.newBuilder()
+                .setFinding(FindingProto.newBuilder().setPath(path).setOutcome(outcome))
+                .build());
+    }
+
+    /** Shows a sentence to the user. */
+    void notice(String sentence) throws HungUpException {
+        reply(ReplyProto.newBuilder().setNotice(sentence).build());
+    }
+
+    Deadline deadline(Duration fromNow) {
+        return new Deadline(scheduler, fromNow);
+    }
+
+    /** Waits for {@code moment}. */
+    void pause(Duration moment) throws InterruptedException {
+        scheduler.sleep(moment);
+    }
+
+    static DoneProto done(ExitCode code, Map<String, Long> totals) {
+        return DoneProto.newBuilder()
+                .setCode(code.number())
+                .putAllTotals(totals)
+                .build();
+    }
+
+    /** Sends {@code reply}. Closes the connection if the command does not read. */
+    private void send(ReplyProto reply) throws IOException {
+        Scheduler.Cancellable guard = scheduler.schedule(STALL_LIMIT, this::hangUp);
+        try {
+            channel.send(reply);
+        } finally {
+            guard.cancel();
+        }
+    }
+
+    /** Receives a message. Closes the connection after {@code limit} without one. */
+    private @Nullable ByteString receive(Duration limit) throws IOException {
+        Scheduler.Cancellable guard = scheduler.schedule(limit, this::hangUp);
+        try {
+            return channel.receive();
+        } finally {
+            guard.cancel();
+        }
+    }
+
+    private void hangUp() {
+        try {
+            connection.close();
+        } catch (IOException e) {
+            LOG.debug("A stalled connection did not close cleanly", e);
+        }
+    }
+}

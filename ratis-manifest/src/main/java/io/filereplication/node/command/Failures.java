@@ -1,0 +1,110 @@
+package io.filereplication.node.command;
+
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileNotLocalException;
+import io.filereplication.FileNotRegisteredException;
+import io.filereplication.OutcomeUnknownException;
+import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.MemberChangeException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileAlreadyExistsException;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
+
+/** Converts failures of a node to an exit code and one sentence with the way out. */
+final class Failures {
+    private static final int MAX_TRACE_CHARS = 8 << 10;
+
+    private Failures() {}
+
+    static CommandFailure of(Throwable failure) {
+        Throwable cause = failure;
+        while ((cause instanceof ExecutionException || cause instanceof CompletionException)
+                && cause.getCause() != null) {
+            cause = cause.getCause();
+        }
+        if (cause instanceof CommandFailure known) {
+            return known;
+        }
+        String message = cause.getMessage() == null ? cause.toString() : cause.getMessage();
+        if (cause instanceof FileNotRegisteredException) {
+            return new CommandFailure(ExitCode.NOT_FOUND, message + ": 'ls' lists the registered files", cause);
+        }
+        if (cause instanceof FileNotLocalException) {
+            return new CommandFailure(
+                    ExitCode.NOT_HERE,
+                    message + ": wait with --wait, or ask a node that has the file ('stat' shows which)",
+                    cause);
+        }
+        if (cause instanceof ChangeRefusedException refused) {
+            return switch (refused.reason()) {
+                case CONFLICT, INVALID -> new CommandFailure(ExitCode.REFUSED, message, cause);
+                case NOT_SENT ->
+                    new CommandFailure(
+                            ExitCode.FAILED, message + ". Nothing was done: check 'status', then try again", cause);
+                case CLOSED, REPLACED -> new CommandFailure(ExitCode.FAILED, message + ". Nothing was done", cause);
+            };
+        }
+        if (cause instanceof TooFewCopiesException) {
+            return new CommandFailure(ExitCode.REFUSED, message, cause);
+        }
+        if (cause instanceof MemberChangeException members) {
+            ExitCode code = switch (members.kind()) {
+                case INVALID -> ExitCode.USAGE;
+                case NOT_READY -> ExitCode.FAILED;
+                case TIMED_OUT, UNKNOWN -> ExitCode.TIMED_OUT;
+            };
+            return new CommandFailure(code, message, cause);
+        }
+        if (cause instanceof OutcomeUnknownException) {
+            return new CommandFailure(ExitCode.UNKNOWN, message + ". Check with 'stat' before you try again", cause);
+        }
+        if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
+            return new CommandFailure(ExitCode.FAILED, message + ": free some space on this node", cause);
+        }
+        // The message of these two is only the name of the file.
+        if (cause instanceof AccessDeniedException) {
+            return new CommandFailure(
+                    ExitCode.FAILED,
+                    "The node's user may not use " + message + ": give that user the permission, or name another place",
+                    cause);
+        }
+        if (cause instanceof FileAlreadyExistsException) {
+            return new CommandFailure(
+                    ExitCode.FAILED, message + " is in the way: move it away, or name another place", cause);
+        }
+        if (cause instanceof TimeoutException) {
+            return new CommandFailure(
+                    ExitCode.TIMED_OUT, "The command timed out: 'status' shows what is missing", cause);
+        }
+        return new CommandFailure(ExitCode.FAILED, message, cause);
+    }
+
+    /** Converts a failure of the wait that comes before a command's work. No change can be in doubt then. */
+    static CommandFailure beforeWork(ExecutionException failure) {
+        return failure.getCause() instanceof OutcomeUnknownException
+                ? new CommandFailure(
+                        ExitCode.FAILED,
+                        "No majority of the voters answered in time. Nothing was done: check 'status', then try again",
+                        failure)
+                : of(failure);
+    }
+
+    /** Returns the stack trace, for {@code --verbose}. */
+    static String trace(@Nullable Throwable failure) {
+        if (failure == null) {
+            return "";
+        }
+        StringWriter text = new StringWriter();
+        failure.printStackTrace(new PrintWriter(text));
+        String whole = text.toString();
+        return whole.length() <= MAX_TRACE_CHARS ? whole : whole.substring(0, MAX_TRACE_CHARS);
+    }
+}

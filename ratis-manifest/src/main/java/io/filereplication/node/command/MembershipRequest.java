@@ -1,0 +1,72 @@
+package io.filereplication.node.command;
+
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
+import io.filereplication.node.control.proto.ControlProtocol.LeaveProto;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.MemberChange;
+import io.filereplication.plugin.MemberChangeException;
+import java.io.UncheckedIOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+
+/** Adds or removes one member of the group. */
+final class MembershipRequest {
+    private final FileReplicationNode node;
+
+    MembershipRequest(FileReplicationNode node) {
+        this.node = node;
+    }
+
+    /** Adds a node that was started with {@code --join}. The node is a member when this method returns. */
+    DoneProto add(JoinProto request, Conversation conversation)
+            throws HungUpException, MemberChangeException, InterruptedException {
+        RaftPeer joining = RaftPeer.newBuilder()
+                .setId(request.getId())
+                .setAddress(request.getAddress())
+                .setDataStreamAddress(request.getDataStreamAddress())
+                .build();
+        return carryOut(
+                change -> change.add(joining, Duration.ofMillis(request.getWaitMillis())),
+                request.getForce(),
+                conversation);
+    }
+
+    DoneProto remove(LeaveProto request, Conversation conversation)
+            throws HungUpException, MemberChangeException, InterruptedException {
+        RaftPeerId leaving = RaftPeerId.valueOf(request.getId());
+        return carryOut(
+                change -> change.remove(leaving, Duration.ofMillis(request.getWaitMillis())),
+                request.getForce(),
+                conversation);
+    }
+
+    /** Returns the voters after the change. */
+    @FunctionalInterface
+    private interface Action {
+        List<RaftPeer> on(MemberChange change) throws MemberChangeException, InterruptedException;
+    }
+
+    private DoneProto carryOut(Action action, boolean isForced, Conversation conversation)
+            throws HungUpException, MemberChangeException, InterruptedException {
+        MemberChange change = node.group().changeMembers().whileWaiting(reason -> {
+            try {
+                conversation.progress(reason, 0, 0, false);
+            } catch (HungUpException e) {
+                throw new UncheckedIOException(e.why());
+            }
+        });
+        try {
+            List<RaftPeer> voters = action.on(isForced ? change.force() : change);
+            return Conversation.done(ExitCode.OK, Map.of("members", (long) voters.size()));
+        } catch (UncheckedIOException e) {
+            throw new HungUpException(Objects.requireNonNull(e.getCause()));
+        }
+    }
+}

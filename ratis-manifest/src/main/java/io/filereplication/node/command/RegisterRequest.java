@@ -1,0 +1,69 @@
+package io.filereplication.node.command;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication.TreeResult;
+import io.filereplication.StorageException;
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.store.LocalFiles.Unregistrable;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicLong;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+
+/** Registers files that already lie below the storage root. */
+final class RegisterRequest {
+    /** Maximum number of links and other objects to name. */
+    private static final int MOST_NAMED = 100;
+
+    private final FileReplicationNode node;
+
+    RegisterRequest(FileReplicationNode node) {
+        this.node = node;
+    }
+
+    DoneProto carryOut(RegisterProto request, Conversation conversation)
+            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+        Attributes attributes = Attributes.of(request.getAttributesMap());
+        Waiting waiting = new Waiting(node, conversation);
+        waiting.awaitCurrent();
+        long before = node.group().manifest().count();
+        TreeResult result = waiting.await(node.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
+            long registered = Math.max(0, node.group().manifest().count() - before);
+            conversation.progress("registering", registered, 0, false);
+            return registered;
+        });
+        List<Unregistrable> others = new ArrayList<>();
+        AtomicLong misnamed = new AtomicLong();
+        node.group().unregistrable(request.getPrefix(), object -> {
+            misnamed.addAndGet(object.isFile() ? 1 : 0);
+            if (others.size() < MOST_NAMED) {
+                others.add(object);
+            }
+        });
+        for (Map.Entry<FilePath, Throwable> failure : new TreeMap<>(result.failures()).entrySet()) {
+            conversation.finding(
+                    ByteString.copyFrom(failure.getKey().toUtf8()),
+                    String.valueOf(Failures.of(failure.getValue()).getMessage()));
+        }
+        for (Unregistrable other : others) {
+            if (other.isFile()) {
+                conversation.finding(ByteString.copyFromUtf8(other.name()), "it " + other.reason());
+            } else {
+                conversation.notice("Left out: " + other.name() + " " + other.reason());
+            }
+        }
+        long failed = result.failed() + misnamed.get();
+        return Conversation.done(
+                failed == 0 ? ExitCode.OK : ExitCode.NOT_FOUND,
+                Map.of("registered", result.registered(), "skipped", result.skipped(), "failed", failed));
+    }
+}

@@ -1,0 +1,199 @@
+package io.filereplication.node.command;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.StorageException;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedFilesProto;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.EntriesProto;
+import io.filereplication.node.control.proto.ControlProtocol.ListProto;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.StatusMessages;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ExecutionException;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.Message;
+
+/** Executes the requests of commands on one node. Thread-safe. Blocks until a request is finished. */
+public final class Requests {
+    private static final int ENTRIES_AT_ONCE = 250;
+
+    private final FileReplicationNode node;
+    private final Path storageRoot;
+    private final ChangeRequest change;
+    private final GetRequest get;
+    private final VerifyRequest verify;
+    private final CatchUpRequest catchUp;
+    private final MembershipRequest membership;
+    private final ViewRequest view;
+
+    public Requests(FileReplicationNode node, Path storageRoot) {
+        this.node = node;
+        this.storageRoot = storageRoot;
+        this.change = new ChangeRequest(node);
+        this.get = new GetRequest(node);
+        this.verify = new VerifyRequest(node);
+        this.catchUp = new CatchUpRequest(node);
+        this.view = new ViewRequest(node);
+        this.membership = new MembershipRequest(node);
+    }
+
+    /** Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned. */
+    DoneProto carryOut(RequestProto request, Conversation conversation)
+            throws CommandFailure, HungUpException, InterruptedException {
+        if (hasUnknownField(request)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The node does not know that command or one of its options: use the command line of its build");
+        }
+        try {
+            return switch (request.getCommandCase()) {
+                case CHANGE -> change.carryOut(request.getChange(), conversation);
+                case REGISTER -> new RegisterRequest(node).carryOut(request.getRegister(), conversation);
+                case BACKUP -> new BackupRequest(node, storageRoot, conversation).carryOut(request.getBackup());
+                case RESTORE_BACKUP -> change.carryOut(request.getRestoreBackup(), conversation);
+                case GET -> get.carryOut(request.getGet(), conversation);
+                case LIST -> list(request.getList(), conversation);
+                case HOLDERS -> holders(request.getHolders(), conversation);
+                case STATUS -> status(request.getStatus(), conversation);
+                case VERIFY -> verify.carryOut(request.getVerify(), conversation);
+                case CATCH_UP -> catchUp.carryOut(request.getCatchUp(), conversation);
+                case ADD_MEMBER -> membership.add(request.getAddMember(), conversation);
+                case REMOVE_MEMBER -> membership.remove(request.getRemoveMember(), conversation);
+                case VIEW -> view.carryOut(request.getView(), conversation);
+                case DELETED -> deleted(request.getDeleted().getPrefix(), conversation);
+                case ENABLE_FORMAT ->
+                    Conversation.done(
+                            ExitCode.OK, Map.of("format", (long) node.group().enableNewestFormat()));
+                case COMMAND_NOT_SET -> throw new CommandFailure(ExitCode.USAGE, "The request has no command");
+            };
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        } catch (IOException | StorageException | ExecutionException e) {
+            throw Failures.of(e);
+        }
+    }
+
+    /** Returns true if {@code message}, or a message inside it, has a field that this build does not know. */
+    static boolean hasUnknownField(Message message) {
+        return !message.getUnknownFields().asMap().isEmpty()
+                || message.getAllFields().values().stream()
+                        .flatMap(value -> value instanceof List<?> values ? values.stream() : Stream.of(value))
+                        .anyMatch(value -> value instanceof Message inside && hasUnknownField(inside));
+    }
+
+    private DoneProto list(ListProto request, Conversation conversation) throws HungUpException {
+        if (!request.getPath().isEmpty()) {
+            FileEntry entry = node.group()
+                    .manifest()
+                    .get(FilePath.ofUtf8(request.getPath().toByteArray()));
+            entries(entry == null ? List.of() : List.of(entry), conversation);
+        } else {
+            FilePath after = request.getAfter().isEmpty()
+                    ? null
+                    : FilePath.ofUtf8(request.getAfter().toByteArray());
+            entries(node.group().manifest().page(request.getPrefix(), after, request.getLimit()), conversation);
+        }
+        return Conversation.done(ExitCode.OK, Map.of());
+    }
+
+    /** Sends {@code entries}, a few hundred per message. */
+    static void entries(List<FileEntry> entries, Conversation conversation) throws HungUpException {
+        for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
+            EntriesProto.Builder reply = EntriesProto.newBuilder();
+            entries.subList(from, Math.min(entries.size(), from + ENTRIES_AT_ONCE))
+                    .forEach(entry -> reply.addEntries(ManifestCodec.message(entry)));
+            conversation.reply(ReplyProto.newBuilder().setEntries(reply).build());
+        }
+    }
+
+    private DoneProto deleted(String prefix, Conversation conversation) throws HungUpException {
+        List<DeletedFile> files = node.files().deleted(prefix);
+        for (int from = 0; from < files.size(); from += ENTRIES_AT_ONCE) {
+            DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
+            files.subList(from, Math.min(files.size(), from + ENTRIES_AT_ONCE))
+                    .forEach(file -> reply.addFiles(DeletedFileProto.newBuilder()
+                            .setEntry(ManifestCodec.message(file.entry()))
+                            .setAtMillis(file.at().toEpochMilli())));
+            conversation.reply(ReplyProto.newBuilder().setDeleted(reply).build());
+        }
+        return Conversation.done(ExitCode.OK, Map.of());
+    }
+
+    private DoneProto status(MembersProto request, Conversation conversation)
+            throws HungUpException, ExecutionException, InterruptedException {
+        if (request.getWaitMillis() == 0) {
+            reply(
+                    node.group().members().here().id(),
+                    new MemberAnswer.Answered<>(node.group().members().here()),
+                    StatusMessages::encode,
+                    conversation);
+        } else {
+            replyAll(
+                    node.group()
+                            .members()
+                            .nodes(Duration.ofMillis(request.getWaitMillis()))
+                            .get(),
+                    StatusMessages::encode,
+                    conversation);
+        }
+        return Conversation.done(ExitCode.OK, Map.of());
+    }
+
+    private DoneProto holders(MembersProto request, Conversation conversation)
+            throws HungUpException, ExecutionException, InterruptedException {
+        FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
+        replyAll(
+                node.group()
+                        .members()
+                        .file(path, Duration.ofMillis(request.getWaitMillis()))
+                        .get(),
+                StatusMessages::encode,
+                conversation);
+        return Conversation.done(ExitCode.OK, Map.of());
+    }
+
+    private static <T> void replyAll(
+            Map<NodeId, MemberAnswer<T>> answers, Function<T, ByteString> encode, Conversation conversation)
+            throws HungUpException {
+        for (Map.Entry<NodeId, MemberAnswer<T>> answer : answers.entrySet()) {
+            reply(answer.getKey(), answer.getValue(), encode, conversation);
+        }
+    }
+
+    private static <T> void reply(
+            NodeId member, MemberAnswer<T> answer, Function<T, ByteString> encode, Conversation conversation)
+            throws HungUpException {
+        MemberProto.Builder reply = MemberProto.newBuilder().setId(member.value());
+        if (answer instanceof MemberAnswer.Answered<T> answered) {
+            reply.setAnswer(encode.apply(answered.said()));
+        } else if (answer instanceof MemberAnswer.Silent<T> silent) {
+            reply.setReason(silent.reason());
+        }
+        conversation.reply(ReplyProto.newBuilder().setMember(reply).build());
+    }
+
+    /** The prefix of log lines and of the names of request threads. */
+    @Override
+    public String toString() {
+        return node.server().getId().toString();
+    }
+}

@@ -1,0 +1,210 @@
+package io.filereplication.node.command;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication.Verified;
+import io.filereplication.StorageException;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.FileStatus;
+import io.filereplication.store.LocalFiles.Surplus;
+import io.filereplication.time.Deadline;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+
+/**
+ * Verifies the registered files on this node's disk, one at a time. Pulls damaged and missing files again, waits for them, and
+ * reports unregistered files. Removes nothing.
+ */
+final class VerifyRequest {
+    private static final int PAGE = 256;
+    /** Maximum number of repairs to wait for. Further ones are counted as remaining. */
+    private static final int MAX_REPAIRS = 10_000;
+
+    /** Maximum number of unregistered files to name. Further ones are only counted. */
+    private static final int MAX_UNREGISTERED = 10_000;
+
+    private static final Duration POLL = Duration.ofMillis(200);
+
+    private final FileReplicationNode node;
+
+    VerifyRequest(FileReplicationNode node) {
+        this.node = node;
+    }
+
+    DoneProto carryOut(VerifyProto request, Conversation conversation)
+            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+        if (request.getAccept()) {
+            accept(request.getForce(), conversation);
+        }
+        Pass pass = new Pass(request, conversation);
+        pass.hash();
+        pass.findUnregistered();
+        pass.awaitRepairs();
+        return pass.result();
+    }
+
+    private void accept(boolean force, Conversation conversation)
+            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+        node.files().awaitCurrent().get();
+        Surplus surplus = node.group().surplus();
+        if (!surplus.areRestorable() && !force) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "This would delete " + sentence(surplus)
+                            + ". This node cannot keep that many deleted files, so 'restore' could not bring all of them back."
+                            + " Nothing was done: register the files that you need first, where they are or with 'put',"
+                            + " or add --force");
+        }
+        if (surplus.files() > 0) {
+            conversation.notice("Deletes " + sentence(surplus)
+                    + ". 'restore' can bring them back for a day, or until the space is needed");
+        }
+        Void unused = node.group().acceptManifestAsync().get();
+    }
+
+    /** For example "7 unregistered files with 5000000 bytes: a, b, c, d, e and 2 others". */
+    private static String sentence(Surplus surplus) {
+        long others = surplus.files() - surplus.first().size();
+        return surplus.files() + " unregistered " + (surplus.files() == 1 ? "file" : "files") + " with "
+                + surplus.bytes() + " bytes: "
+                + surplus.first().stream().map(FilePath::toString).collect(Collectors.joining(", "))
+                + (others > 0 ? " and " + others + " others" : "");
+    }
+
+    /** A single verification. */
+    private final class Pass {
+        private final VerifyProto request;
+        private final Conversation conversation;
+        private final Queue<FileEntry> repairs = new ArrayDeque<>();
+        private long files;
+        private long bytes;
+        private long whole;
+        private long missing;
+        private long damaged;
+        private long repaired;
+        private long beyond;
+        private long unregistered;
+
+        Pass(VerifyProto request, Conversation conversation) {
+            this.request = request;
+            this.conversation = conversation;
+        }
+
+        void hash() throws HungUpException, InterruptedException {
+            Manifest manifest = node.group().manifest();
+            boolean all = request.getPrefix().isEmpty();
+            long total = all ? manifest.bytes() : 0;
+            FilePath after = null;
+            for (List<FileEntry> page = manifest.page(request.getPrefix(), null, PAGE);
+                    !page.isEmpty();
+                    page = manifest.page(request.getPrefix(), after, PAGE)) {
+                for (FileEntry entry : page) {
+                    conversation.progress("verifying", bytes, total, true);
+                    take(entry, node.files().verify(entry, request.getBytesPerSecond()));
+                    after = entry.path();
+                }
+            }
+            conversation.progress("verifying", bytes, bytes, true);
+        }
+
+        private void take(FileEntry entry, Verified found) throws HungUpException {
+            files++;
+            bytes += entry.sizeBytes();
+            switch (found) {
+                case WHOLE -> whole++;
+                case REPLACED, UNWANTED -> files--; // nothing to report
+                case MISSING -> {
+                    missing++;
+                    repair(entry, "missing");
+                }
+                case DAMAGED -> {
+                    damaged++;
+                    repair(entry, "damaged");
+                }
+            }
+        }
+
+        private void repair(FileEntry entry, String outcome) throws HungUpException {
+            conversation.finding(utf8(entry.path()), outcome);
+            if (repairs.size() < MAX_REPAIRS) {
+                repairs.add(entry);
+            } else {
+                beyond++;
+            }
+        }
+
+        void findUnregistered() throws StorageException, HungUpException {
+            List<FilePath> named = new ArrayList<>();
+            node.files().unregistered(request.getPrefix(), path -> {
+                unregistered++;
+                if (named.size() < MAX_UNREGISTERED) {
+                    named.add(path);
+                }
+            });
+            for (FilePath path : named) {
+                conversation.finding(utf8(path), "unregistered");
+            }
+        }
+
+        void awaitRepairs() throws HungUpException, InterruptedException {
+            long wanted = repairs.size();
+            Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
+            while (true) {
+                for (int i = repairs.size(); i > 0; i--) {
+                    FileEntry entry = repairs.remove();
+                    if (isSettled(entry)) {
+                        repaired++;
+                    } else {
+                        repairs.add(entry);
+                    }
+                }
+                if (repairs.isEmpty() || deadline.isOver()) {
+                    break;
+                }
+                conversation.progress("repairing", repaired, wanted, false);
+                conversation.pause(POLL);
+            }
+            for (FileEntry entry : repairs) {
+                conversation.finding(utf8(entry.path()), "not repaired yet");
+            }
+        }
+
+        /** Returns true if the file is on this node again, or its entry was replaced or deleted. */
+        private boolean isSettled(FileEntry entry) {
+            FileStatus now = node.group().members().here(entry.path());
+            return now.holds(entry.contentLsn()) || !entry.contentLsn().equals(now.registered());
+        }
+
+        DoneProto result() {
+            long remaining = repairs.size() + beyond;
+            Map<String, Long> totals = new LinkedHashMap<>();
+            totals.put("files", files);
+            totals.put("bytes", bytes);
+            totals.put("whole", whole);
+            totals.put("missing", missing);
+            totals.put("damaged", damaged);
+            totals.put("repaired", repaired);
+            totals.put("remaining", remaining);
+            totals.put("unregistered", unregistered);
+            return Conversation.done(remaining == 0 ? ExitCode.OK : ExitCode.NOT_WELL, totals);
+        }
+    }
+
+    private static ByteString utf8(FilePath path) {
+        return ByteString.copyFrom(path.toUtf8());
+    }
+}

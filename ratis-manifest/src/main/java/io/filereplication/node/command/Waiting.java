@@ -1,0 +1,110 @@
+package io.filereplication.node.command;
+
+import io.filereplication.NodeId;
+import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.time.Deadline;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.stream.Collectors;
+
+/** Waits for the cluster. If the cluster does nothing for a few seconds, the command's user hears why. */
+final class Waiting {
+    private static final Duration POLL = Duration.ofMillis(200);
+    private static final Duration SILENCE = Duration.ofSeconds(3);
+    private static final Duration ANSWER_LIMIT = Duration.ofSeconds(2);
+
+    private final FileReplicationNode node;
+    private final Conversation conversation;
+    private String said = "";
+
+    Waiting(FileReplicationNode node, Conversation conversation) {
+        this.node = node;
+        this.conversation = conversation;
+    }
+
+    /** Returns the number of finished steps, and may show it. */
+    @FunctionalInterface
+    interface Steps {
+        long done() throws HungUpException;
+    }
+
+    /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
+    void awaitCurrent() throws InterruptedException, HungUpException, CommandFailure {
+        try {
+            Void unused = await(node.files().awaitCurrent());
+        } catch (ExecutionException e) {
+            throw Failures.beforeWork(e);
+        }
+    }
+
+    /** Returns the result of {@code future}, which the cluster completes. */
+    <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, HungUpException {
+        return await(future, () -> 0);
+    }
+
+    /** Waits while {@code steps} grow or the cluster is well. */
+    <T> T await(CompletableFuture<T> future, Steps steps)
+            throws InterruptedException, ExecutionException, HungUpException {
+        long last = 0;
+        Deadline silence = conversation.deadline(SILENCE);
+        while (true) {
+            try {
+                return future.get(POLL.toMillis(), TimeUnit.MILLISECONDS);
+            } catch (TimeoutException e) {
+                long now = steps.done();
+                if (now != last) {
+                    last = now;
+                    silence = conversation.deadline(SILENCE);
+                } else if (silence.isOver()) {
+                    explain();
+                    silence = conversation.deadline(SILENCE);
+                }
+            }
+        }
+    }
+
+    private void explain() throws InterruptedException, ExecutionException, HungUpException {
+        NodeStatus here = node.group().members().here();
+        Map<NodeId, MemberAnswer<NodeStatus>> answers =
+                node.group().members().nodes(ANSWER_LIMIT).get();
+        List<NodeId> voters = here.members().stream()
+                .filter(member -> !member.isListener())
+                .map(NodeStatus.Member::id)
+                .toList();
+        List<NodeId> silent = voters.stream()
+                .filter(voter -> !(answers.get(voter) instanceof MemberAnswer.Answered))
+                .toList();
+        String reason = reason(voters.size(), silent, here.leader() != null);
+        if (!reason.equals(said)) {
+            said = reason;
+            conversation.notice(reason);
+        }
+    }
+
+    /** For example "Waiting for a majority of the 3 voters: n2, n3 do not answer". */
+    static String reason(int voters, List<NodeId> silent, boolean hasLeader) {
+        if (voters == 0) {
+            return "Waiting until a group adds this node: see 'status'";
+        }
+        String what = "Waiting for other members to copy the files";
+        if (voters - silent.size() <= voters / 2) {
+            what = "Waiting for a majority of the " + voters + " voters";
+        } else if (!hasLeader) {
+            what = "Waiting for a leader";
+        }
+        if (silent.isEmpty()) {
+            return what;
+        }
+        String names = silent.stream().map(NodeId::value).collect(Collectors.joining(", "));
+        return what + ": " + names + (silent.size() == 1 ? " does" : " do") + " not answer";
+    }
+}

@@ -1,0 +1,119 @@
+package io.filereplication.node.config;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.security.SecureRandom;
+import java.util.List;
+import java.util.Locale;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.random.RandomGenerator;
+import org.apache.ratis.protocol.RaftPeer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The id of a node whose settings have none. The node is the listed member with the name of this machine. After the loss of its Raft log
+ * it needs a new id. It makes one, and keeps it beside the log, so that both are lost together:
+ *
+ * <pre>
+ *   node.peers = files-0=files-0.files:6001:6002, files-1=files-1.files:6001:6002     the machine is files-1
+ *   first start                           files-1
+ *   after the loss of the directory       files-1-k4xwz
+ * </pre>
+ */
+final class Identity {
+    private static final String FILE_NAME = "node-id";
+    /** Consonants and digits that make no words and look like no others. */
+    private static final String LETTERS = "bcdfghjkmnpqrstvwxz2456789";
+
+    private static final int RANDOM_LETTERS = 5;
+
+    private Identity() {}
+
+    /** The names of this machine. Containers have theirs in a variable. */
+    static Set<String> names() {
+        Set<String> names = new TreeSet<>();
+        String variable = System.getenv("HOSTNAME");
+        if (variable != null && !variable.isBlank()) {
+            return Set.of(variable);
+        }
+        try {
+            names.add(InetAddress.getLocalHost().getHostName());
+        } catch (UnknownHostException e) {
+            // The machine has no name that it can resolve, so the settings need an id.
+        }
+        return names;
+    }
+
+    /** Returns the member whose host has one of these names, or else whose id has. Returns null if there is none or more than one. */
+    static @Nullable RaftPeer find(List<RaftPeer> peers, Set<String> names) {
+        List<RaftPeer> found = peers.stream()
+                .filter(peer -> names.stream().anyMatch(name -> isSame(host(peer), name)))
+                .toList();
+        if (found.isEmpty()) {
+            found = peers.stream()
+                    .filter(peer ->
+                            names.stream().anyMatch(name -> isSame(peer.getId().toString(), name)))
+                    .toList();
+        }
+        return found.size() == 1 ? found.get(0) : null;
+    }
+
+    private static String host(RaftPeer peer) {
+        return peer.getAddress().substring(0, peer.getAddress().lastIndexOf(':'));
+    }
+
+    /** Either name can have a domain that the other lacks. */
+    private static boolean isSame(String one, String other) {
+        String first = one.toLowerCase(Locale.ROOT) + ".";
+        String second = other.toLowerCase(Locale.ROOT) + ".";
+        return first.startsWith(second) || second.startsWith(first);
+    }
+
+    /** Returns the id that an earlier start has made, or null. {@code log} is the group's Raft directory. */
+    static @Nullable String stored(Path log) throws CommandFailure {
+        Path file = log.resolve(FILE_NAME);
+        try {
+            return Files.readString(file).strip();
+        } catch (NoSuchFileException e) {
+            return null;
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, "This node's id cannot be read: " + e, e);
+        }
+    }
+
+    /** Makes a new id after the loss of {@code lost}, and keeps it durably. */
+    static String renew(Path log, String lost) throws CommandFailure {
+        StringBuilder id = new StringBuilder(lost).append('-');
+        RandomGenerator random = new SecureRandom();
+        for (int i = 0; i < RANDOM_LETTERS; i++) {
+            id.append(LETTERS.charAt(random.nextInt(LETTERS.length())));
+        }
+        Path next = log.resolve(FILE_NAME + ".new");
+        try {
+            try (FileChannel file = FileChannel.open(
+                    next, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING, StandardOpenOption.WRITE)) {
+                file.write(ByteBuffer.wrap(id.toString().getBytes(StandardCharsets.UTF_8)));
+                file.force(true);
+            }
+            Files.move(next, log.resolve(FILE_NAME), StandardCopyOption.ATOMIC_MOVE);
+            try (FileChannel directory = FileChannel.open(log, StandardOpenOption.READ)) {
+                directory.force(true);
+            }
+            return id.toString();
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, "This node's new id cannot be written: " + e, e);
+        }
+    }
+}

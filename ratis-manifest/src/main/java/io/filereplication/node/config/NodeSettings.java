@@ -1,0 +1,459 @@
+package io.filereplication.node.config;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
+import java.io.File;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.function.Consumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcTlsConfig;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.security.TlsConf;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The settings of a stand-alone node. They come from properties whose names begin with {@code node.}. All other properties are
+ * for Ratis and for {@link io.filereplication.plugin.FileReplicationConfigKeys}.
+ *
+ * @param self this node, with the addresses at which other members reach it
+ * @param peers the members with their addresses, this node included
+ * @param group the group with its first members, or without members if the node waits until a member adds it
+ * @param joins true if the node may join a group that exists already
+ * @param hasId true if the settings have the node's id. Otherwise the node may take a new one
+ * @param files directory for the replicated files
+ * @param readers who may read the replicated files; null: an existing directory keeps its mode, and a new one is for its owner only
+ * @param raft directory for Ratis's log
+ * @param secrets file with the cluster's secrets, or null for the environment variable
+ * @param cluster distinguishes clusters with the same secret
+ * @param socket path of the socket for commands
+ * @param http address for health, readiness and metrics, or null for none
+ * @param properties settings of Ratis and of file replication
+ * @param parameters contains the TLS configuration, if there is one
+ */
+public record NodeSettings(
+        RaftPeer self,
+        List<RaftPeer> peers,
+        RaftGroup group,
+        boolean joins,
+        boolean hasId,
+        Path files,
+        @Nullable Readers readers,
+        Path raft,
+        @Nullable Path secrets,
+        String cluster,
+        Path socket,
+        @Nullable InetSocketAddress http,
+        RaftProperties properties,
+        Parameters parameters) {
+    public static final String ID = "node.id";
+    public static final String GROUP = "node.group";
+    public static final String CLUSTER = "node.cluster";
+    public static final String PEERS = "node.peers";
+    public static final String JOIN = "node.join";
+    public static final String LISTEN = "node.listen";
+    public static final String FILES = "node.files";
+    public static final String READERS = "node.files.readers";
+    public static final String RAFT = "node.raft";
+    public static final String SECRETS = "node.secrets";
+    public static final String SOCKET = "node.socket";
+    public static final String HTTP = "node.http";
+    public static final String TLS_KEY = "node.tls.key";
+    public static final String TLS_CERTIFICATE = "node.tls.certificate";
+    public static final String TLS_TRUST = "node.tls.trust";
+
+    /** The value of {@link #SECRETS} that selects the environment variable. */
+    public static final String ENVIRONMENT = "environment";
+    /** The value of {@link #HTTP} that disables the endpoint. */
+    public static final String OFF = "off";
+
+    public static final String DEFAULT_GROUP = "files";
+    public static final String DEFAULT_HTTP = "127.0.0.1:8470";
+
+    private static final String ELECTION_TIMEOUT_MIN = "1s";
+    private static final String ELECTION_TIMEOUT_MAX = "2s";
+    private static final String PREFIX = "node.";
+    private static final Logger LOG = LoggerFactory.getLogger(NodeSettings.class);
+    private static final Pattern HTTP_FORM = Pattern.compile("([\\w.:%\\[\\]-]+):(\\d{1,5})");
+    /** Members end with a port. Ids can contain these characters, too. */
+    private static final Pattern BETWEEN_PEERS =
+            Pattern.compile("(?<=:\\d{1,5}[" + SettingText.QUOTES + "]?)[,;" + SettingText.BLANKS + "]+");
+
+    static final Set<String> KNOWN = Set.of(
+            ID,
+            GROUP,
+            CLUSTER,
+            PEERS,
+            JOIN,
+            LISTEN,
+            FILES,
+            READERS,
+            RAFT,
+            SECRETS,
+            SOCKET,
+            HTTP,
+            TLS_KEY,
+            TLS_CERTIFICATE,
+            TLS_TRUST);
+
+    /**
+     * Reads the settings from {@code values}. Relative paths are below {@code directory}.
+     *
+     * @throws CommandFailure if a setting is missing or wrong; the message names it
+     */
+    public static NodeSettings of(Path directory, Map<String, String> values) throws CommandFailure {
+        return of(directory, values, LOG::warn);
+    }
+
+    /** {@code warnings} gets a sentence for each value that earlier builds have read in another way than it is meant. */
+    static NodeSettings of(Path directory, Map<String, String> values, Consumer<String> warnings)
+            throws CommandFailure {
+        RaftProperties properties = properties(values, warnings);
+        String listen = values.get(LISTEN);
+        if (listen != null && !listen.isBlank()) {
+            listen(listen, properties);
+        }
+        Path home = directory.toAbsolutePath().normalize();
+        List<RaftPeer> peers = peers(values, warnings);
+        RaftGroupId group = groupId(name(values, GROUP, DEFAULT_GROUP, warnings));
+        Path raft = path(home, values, RAFT, "raft", warnings);
+        Path log = raft.resolve(group.getUuid().toString());
+        String id = values.getOrDefault(ID, "");
+        boolean hasId = !id.isBlank();
+        RaftPeer self = hasId ? self(id, peers) : self(peers, log);
+        boolean joins = joins(values.getOrDefault(JOIN, ""), log, warnings);
+        // A node that took a new id is not listed. One that lists only itself would begin a group alone.
+        boolean waits = !peers.contains(self) || (joins && peers.size() == 1);
+        String secrets = values.getOrDefault(SECRETS, "secret");
+        return new NodeSettings(
+                self,
+                with(self, peers),
+                waits ? RaftGroup.valueOf(group) : RaftGroup.valueOf(group, peers),
+                joins,
+                hasId,
+                path(home, values, FILES, "files", warnings),
+                Readers.of(values.getOrDefault(READERS, "")),
+                raft,
+                SettingText.plain(secrets).equals(ENVIRONMENT) ? null : path(home, values, SECRETS, "secret", warnings),
+                name(values, CLUSTER, "", warnings),
+                path(home, values, SOCKET, ControlSocket.DEFAULT_NAME, warnings),
+                http(values.getOrDefault(HTTP, DEFAULT_HTTP)),
+                properties,
+                tls(home, values, warnings));
+    }
+
+    /** Returns the settings of Ratis and of file replication. */
+    private static RaftProperties properties(Map<String, String> values, Consumer<String> warnings)
+            throws CommandFailure {
+        RaftProperties properties = new RaftProperties();
+        for (Map.Entry<String, String> value : values.entrySet()) {
+            String key = value.getKey();
+            if (!KnownSettings.has(key)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "There is no setting " + key + ": " + KnownSettings.candidates(key, value.getValue()));
+            }
+            if (!key.startsWith(PREFIX)) {
+                properties.set(key, ofRatis(key, value.getValue(), warnings));
+            }
+        }
+        // Ratis's default of 150 to 300 ms is shorter than a pause of a busy machine, and each election stops the
+        // group.
+        properties.setIfUnset(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, ELECTION_TIMEOUT_MIN);
+        properties.setIfUnset(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, ELECTION_TIMEOUT_MAX);
+        return properties;
+    }
+
+    /** Returns the value in the form that Ratis and file replication read. */
+    private static String ofRatis(String key, String text, Consumer<String> warnings) {
+        if (KnownSettings.isIgnored(key)) {
+            warnings.accept("Ratis has no setting " + key + " and ignores it: check its name");
+        }
+        Boolean flag = SettingText.flag(text);
+        if (flag != null && KnownSettings.isFlagOfReplication(key)) {
+            return flag.toString();
+        }
+        if (!KnownSettings.isFlagOfRatis(key)) {
+            return SettingText.plain(text);
+        }
+        if (!text.strip().equalsIgnoreCase(String.valueOf(flag))) {
+            // Clusters run with Ratis's default instead of this value. The value itself could prevent their start.
+            warnings.accept(key + " is '" + text + "', so Ratis uses its default: write true or false");
+        }
+        return text;
+    }
+
+    /** Returns a name as it was typed. All nodes must have the same, and nodes of earlier builds use every character. */
+    private static String name(Map<String, String> values, String key, String preset, Consumer<String> warnings) {
+        String name = values.getOrDefault(key, preset);
+        if (!name.equals(SettingText.plain(name)) || name.contains(" #")) {
+            warnings.accept(key + " is <" + name + ">, and each character between < and > belongs to the name:"
+                    + " write it in the same way on every node");
+        }
+        return name;
+    }
+
+    private static Path path(
+            Path home, Map<String, String> values, String key, String preset, Consumer<String> warnings)
+            throws CommandFailure {
+        return SettingText.path(home, key, values.getOrDefault(key, preset), warnings);
+    }
+
+    /** Returns true if the node joins an existing group. {@code started} exists if the node has been started before. */
+    private static boolean joins(String text, Path started, Consumer<String> warnings) throws CommandFailure {
+        Boolean joins = text.isBlank() ? Boolean.FALSE : SettingText.flag(text);
+        if (joins != null) {
+            return joins;
+        }
+        String message = JOIN + " is '" + text + "': write true or false";
+        if (!Files.exists(started)) {
+            throw new CommandFailure(ExitCode.USAGE, message);
+        }
+        warnings.accept(message);
+        return false;
+    }
+
+    /** Returns {@code peers} with {@code self}, which may have a new id, in place of the member that had its address. */
+    private static List<RaftPeer> with(RaftPeer self, List<RaftPeer> peers) {
+        if (peers.contains(self)) {
+            return peers;
+        }
+        return Stream.concat(
+                        peers.stream().filter(peer -> !peer.getAddress().equals(self.getAddress())), Stream.of(self))
+                .sorted(Comparator.comparing(peer -> peer.getId().toString()))
+                .toList();
+    }
+
+    /**
+     * Returns the settings of the next start, if the group exists without this node, or this node has lost its log.
+     *
+     * @param canJoin true if the node may join under its id
+     * @return null if an operator must decide
+     */
+    public @Nullable NodeSettings next(boolean canJoin) throws CommandFailure {
+        if (!joins || (!canJoin && hasId)) {
+            return null;
+        }
+        Path log = raft.resolve(group.getGroupId().getUuid().toString());
+        RaftPeer next = canJoin
+                ? self
+                : RaftPeer.newBuilder(self)
+                        .setId(Identity.renew(log, self.getId().toString()))
+                        .build();
+        return new NodeSettings(
+                next,
+                with(next, peers),
+                RaftGroup.valueOf(group.getGroupId()),
+                joins,
+                hasId,
+                files,
+                readers,
+                raft,
+                secrets,
+                cluster,
+                socket,
+                http,
+                properties,
+                parameters);
+    }
+
+    /** Finds this node in the list by the name of the machine. {@code log} is the group's Raft directory. */
+    private static RaftPeer self(List<RaftPeer> peers, Path log) throws CommandFailure {
+        Set<String> names = Identity.names();
+        RaftPeer listed = Identity.find(peers, names);
+        if (listed == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A node needs an id: give --id, or set " + ID
+                            + " in the settings. Without one, exactly one member in " + PEERS
+                            + " must have the name of this machine, '" + String.join(", ", names)
+                            + "', as its host or id. The variable HOSTNAME overrides this name");
+        }
+        PeerText.requireTwoPorts(listed);
+        String stored = Identity.stored(log);
+        return stored == null
+                ? listed
+                : RaftPeer.newBuilder(listed).setId(PeerText.id(stored).value()).build();
+    }
+
+    private static RaftPeer self(String typed, List<RaftPeer> peers) throws CommandFailure {
+        String plain = SettingText.plain(typed);
+        for (String id : List.of(PeerText.id(typed).value(), PeerText.id(plain).value())) {
+            for (RaftPeer peer : peers) {
+                if (peer.getId().toString().equals(id)) {
+                    return PeerText.requireTwoPorts(peer);
+                }
+            }
+        }
+        throw new CommandFailure(
+                ExitCode.USAGE,
+                "The members do not include this node '" + plain + "': add --peer " + plain
+                        + "=HOST:RAFT_PORT:STREAM_PORT");
+    }
+
+    /** Returns the members of all lines. */
+    private static List<RaftPeer> peers(Map<String, String> values, Consumer<String> warnings) throws CommandFailure {
+        Map<String, RaftPeer> peers = new TreeMap<>();
+        for (String line : values.getOrDefault(PEERS, "").split("\n", -1)) {
+            Map<String, RaftPeer> ofLine = peers(line);
+            ofLine.forEach((id, peer) -> {
+                RaftPeer before = peers.put(id, peer);
+                if (before != null && !isAt(before, peer)) {
+                    warnings.accept(PEERS + " has two addresses of " + id + ", and the last line counts: "
+                            + peer.getAddress() + ", not " + before.getAddress());
+                }
+            });
+        }
+        if (peers.isEmpty()) {
+            throw missing(PEERS, "--peer", "the group's members");
+        }
+        return new ArrayList<>(peers.values());
+    }
+
+    private static Map<String, RaftPeer> peers(String line) throws CommandFailure {
+        Map<String, RaftPeer> peers = new TreeMap<>();
+        for (String each : BETWEEN_PEERS.split(line, -1)) {
+            if (each.isBlank()) {
+                continue;
+            }
+            RaftPeer peer = PeerText.parse(each);
+            RaftPeer before = peers.put(peer.getId().toString(), peer);
+            if (before != null && !isAt(before, peer)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE, "Member " + peer.getId() + " is listed twice: give each member its own id");
+            }
+        }
+        return peers;
+    }
+
+    private static boolean isAt(RaftPeer one, RaftPeer other) {
+        return one.getAddress().equals(other.getAddress())
+                && one.getDataStreamAddress().equals(other.getDataStreamAddress());
+    }
+
+    /** Sets Ratis's settings for the listen addresses. */
+    private static void listen(String text, RaftProperties properties) throws CommandFailure {
+        PeerText.Address address = PeerText.address(LISTEN + " '" + text + "'", text);
+        listen(text, properties, GrpcConfigKeys.Server.HOST_KEY, address.host());
+        listen(text, properties, NettyConfigKeys.DataStream.HOST_KEY, address.host());
+        Integer raftPort = address.raftPort();
+        Integer streamPort = address.streamPort();
+        if (raftPort != null && streamPort != null) {
+            listen(text, properties, GrpcConfigKeys.Server.PORT_KEY, raftPort.toString());
+            listen(text, properties, NettyConfigKeys.DataStream.PORT_KEY, streamPort.toString());
+        } else if (raftPort != null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:STREAM_PORT");
+        }
+    }
+
+    private static void listen(String text, RaftProperties properties, String key, String value) throws CommandFailure {
+        String other = properties.get(key);
+        if (other != null && !other.equals(value)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    LISTEN + " is '" + text + "', but " + key + " is '" + other + "': set only one of them");
+        }
+        properties.set(key, value);
+    }
+
+    /** Converts a group's name to Ratis's UUID. A name that is not a UUID gives the same UUID on every node. */
+    static RaftGroupId groupId(String name) {
+        try {
+            return RaftGroupId.valueOf(UUID.fromString(name));
+        } catch (IllegalArgumentException notAnUuid) {
+            return RaftGroupId.valueOf(UUID.nameUUIDFromBytes(name.getBytes(StandardCharsets.UTF_8)));
+        }
+    }
+
+    private static @Nullable InetSocketAddress http(String text) throws CommandFailure {
+        String typed = SettingText.plain(text);
+        if (Boolean.FALSE.equals(SettingText.flag(typed))) {
+            return null;
+        }
+        Matcher parts = HTTP_FORM.matcher(typed);
+        int port = parts.matches() ? Integer.parseInt(parts.group(2)) : -1;
+        if (port < 0 || port > PeerText.MAX_PORT) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    HTTP + " is '" + text + "': write HOST:PORT, such as " + DEFAULT_HTTP + ", or '" + OFF
+                            + "' for none");
+        }
+        try {
+            return new InetSocketAddress(InetAddress.getByName(parts.group(1)), port);
+        } catch (UnknownHostException e) {
+            // A name server can be late after a boot, so a restart may help.
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    HTTP + " is '" + text + "', and its host is unknown: correct it, or use an IP address",
+                    e);
+        }
+    }
+
+    private static Parameters tls(Path home, Map<String, String> values, Consumer<String> warnings)
+            throws CommandFailure {
+        Parameters parameters = new Parameters();
+        if (Stream.of(TLS_KEY, TLS_CERTIFICATE, TLS_TRUST)
+                .allMatch(key -> values.getOrDefault(key, "").isBlank())) {
+            return parameters;
+        }
+        File key = file(home, values, TLS_KEY, warnings);
+        File certificate = file(home, values, TLS_CERTIFICATE, warnings);
+        File trust = file(home, values, TLS_TRUST, warnings);
+        GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig(key, certificate, trust, true));
+        TlsConf stream = TlsConf.newBuilder()
+                .setName(values.getOrDefault(ID, ""))
+                .setPrivateKey(new TlsConf.PrivateKeyConf(key))
+                .setKeyCertificates(new TlsConf.CertificatesConf(certificate))
+                .setTrustCertificates(new TlsConf.CertificatesConf(trust))
+                .setMutualTls(true)
+                .build();
+        NettyConfigKeys.DataStream.Server.setTlsConf(parameters, stream);
+        NettyConfigKeys.DataStream.Client.setTlsConf(parameters, stream);
+        return parameters;
+    }
+
+    private static File file(Path home, Map<String, String> values, String key, Consumer<String> warnings)
+            throws CommandFailure {
+        String text = values.getOrDefault(key, "");
+        if (text.isBlank()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "TLS needs a key, a certificate and trusted certificates, each as a PEM file: also set " + key);
+        }
+        File file = SettingText.path(home, key, text, warnings).toFile();
+        if (!file.canRead() || file.isDirectory()) {
+            throw new CommandFailure(ExitCode.USAGE, key + " is " + file + ", which cannot be read: name another file");
+        }
+        return file;
+    }
+
+    private static CommandFailure missing(String key, String option, String what) {
+        return new CommandFailure(
+                ExitCode.USAGE, "A node needs " + what + ": give " + option + ", or set " + key + " in the settings");
+    }
+}

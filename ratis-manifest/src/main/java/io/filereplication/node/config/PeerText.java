@@ -1,0 +1,134 @@
+package io.filereplication.node.config;
+
+import io.filereplication.NodeId;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.net.URI;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.ratis.protocol.RaftPeer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Parses a member as people type it: {@code ID=HOST:RAFT_PORT:STREAM_PORT}. A host with colons is in brackets.
+ *
+ * <pre>
+ *   n1=host1.example:6001:6002
+ *   n1=[::1]:6001:6002
+ * </pre>
+ */
+public final class PeerText {
+    private static final String FORM = "write ID=HOST:RAFT_PORT:STREAM_PORT, such as n1=127.0.0.1:6001:6002";
+    private static final String QUOTE = "[" + SettingText.QUOTES + "]";
+    /** Quotes around the whole member are left out. Quotes around the id alone belong to the id, as in earlier builds. */
+    private static final Pattern MEMBER = Pattern.compile(
+            QUOTE + "??(" + QUOTE + "[^=]+" + QUOTE + "|[^=" + SettingText.QUOTES + "][^=]*)=(.*?)" + QUOTE + "?");
+
+    private static final Pattern ADDRESS =
+            Pattern.compile("(\\[[^\\]]+\\]|[^:\\[\\]]+)(?::(\\d{1,9}))?(?::(\\d{1,9}))?");
+    private static final Pattern IPV6_AND_PORTS = Pattern.compile("([0-9a-fA-F]*:[0-9a-fA-F:.]*):(\\d+:\\d+)");
+    static final int MAX_PORT = 65_535;
+
+    private PeerText() {}
+
+    public static RaftPeer parse(String text) throws CommandFailure {
+        String typed = SettingText.trimmed(text);
+        Matcher member = MEMBER.matcher(typed);
+        if (!member.matches()) {
+            throw new CommandFailure(ExitCode.USAGE, "'" + typed + "' is not a member: " + FORM);
+        }
+        String what = "The member '" + typed + "'";
+        Address address = address(what, member.group(2));
+        if (address.streamPort() == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, what + " needs two ports, one for Raft and one for files: " + FORM);
+        }
+        return RaftPeer.newBuilder()
+                .setId(id(member.group(1)).value())
+                .setAddress(address.host() + ":" + fixed(what, address.raftPort()))
+                .setDataStreamAddress(address.host() + ":" + fixed(what, address.streamPort()))
+                .build();
+    }
+
+    static NodeId id(String text) throws CommandFailure {
+        try {
+            return NodeId.of(text.strip());
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ": choose another id", e);
+        }
+    }
+
+    /** Refuses a member with one port for both purposes. Such a member cannot start. */
+    public static RaftPeer requireTwoPorts(RaftPeer peer) throws CommandFailure {
+        if (peer.getAddress().equals(peer.getDataStreamAddress())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Member " + peer.getId() + " has the address " + peer.getAddress()
+                            + " for Raft and for files: give it two different ports");
+        }
+        return peer;
+    }
+
+    /** Where a node listens. A port is null if the text does not name it. */
+    record Address(
+            String host,
+            @Nullable Integer raftPort,
+            @Nullable Integer streamPort) {}
+
+    /** Parses {@code HOST:RAFT_PORT:STREAM_PORT} or {@code HOST}. {@code what} begins the message of a failure. */
+    static Address address(String what, String text) throws CommandFailure {
+        String typed = SettingText.plain(text);
+        Matcher bare = IPV6_AND_PORTS.matcher(typed);
+        if (bare.matches()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    what + " has an IPv6 address without brackets: write [" + bare.group(1) + "]:" + bare.group(2));
+        }
+        Matcher parts = ADDRESS.matcher(typed);
+        if (!parts.matches()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    what + " has no valid address: write HOST:RAFT_PORT:STREAM_PORT, such as 127.0.0.1:6001:6002");
+        }
+        String host = parts.group(1).strip();
+        if (!isHost(host)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    what + " has the host '" + host + "', which is not a valid host name"
+                            + (host.contains("_") ? ", because it contains '_'" : "")
+                            + ": give the host another name or alias, or write its IP address");
+        }
+        return new Address(host, port(what, parts.group(2)), port(what, parts.group(3)));
+    }
+
+    /** Returns true if Ratis can use the host. It finds addresses with {@link URI}. */
+    private static boolean isHost(String host) {
+        try {
+            return URI.create("ratis://" + host + ":1").getHost() != null;
+        } catch (IllegalArgumentException e) {
+            return false;
+        }
+    }
+
+    private static @Nullable Integer port(String what, @Nullable String digits) throws CommandFailure {
+        if (digits == null) {
+            return null;
+        }
+        int port = Integer.parseInt(digits);
+        if (port > MAX_PORT) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, what + " has the port " + digits + ": choose one from 1 to " + MAX_PORT);
+        }
+        return port;
+    }
+
+    private static int fixed(String what, @Nullable Integer port) throws CommandFailure {
+        if (port == null || port == 0) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    what + " has the port 0, which would be another one at each start, so no member could find it: "
+                            + "choose one from 1 to " + MAX_PORT);
+        }
+        return port;
+    }
+}

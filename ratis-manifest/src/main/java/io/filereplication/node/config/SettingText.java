@@ -1,0 +1,125 @@
+package io.filereplication.node.config;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reads the values of settings as people type them.
+ *
+ * <pre>
+ *   node.join  = yes              true
+ *   node.http  = "0.0.0.0:8470"   0.0.0.0:8470
+ *   node.files = ~/files          /home/ann/files
+ * </pre>
+ */
+public final class SettingText {
+    /** Quotes, also the typographic ones that word processors insert. */
+    static final String QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019";
+    /** White space and invisible characters, also those that are copied from web pages. */
+    static final String BLANKS = "\\s\\p{Z}\\p{Cf}";
+
+    private static final Logger LOG = LoggerFactory.getLogger(SettingText.class);
+    private static final Pattern OUTER_BLANKS = Pattern.compile("^[" + BLANKS + "]+|[" + BLANKS + "]+$");
+    private static final Pattern QUOTED = Pattern.compile("[" + QUOTES + "](.*)[" + QUOTES + "]");
+    private static final String SETTING = "node.";
+    private static final String SOCKET = "socket";
+    private static final List<String> YES = List.of("true", "yes", "on", "1");
+    private static final List<String> NO = List.of("false", "no", "off", "0", "none");
+
+    private SettingText() {}
+
+    static String trimmed(String text) {
+        return OUTER_BLANKS.matcher(text).replaceAll("");
+    }
+
+    /** Returns the text without white space and quotes around it. */
+    static String plain(String text) {
+        var quoted = QUOTED.matcher(trimmed(text));
+        return quoted.matches() ? trimmed(quoted.group(1)) : trimmed(text);
+    }
+
+    /** Returns what the text says, or null if it is neither yes nor no. */
+    static @Nullable Boolean flag(String text) {
+        String word = plain(text).toLowerCase(Locale.ROOT);
+        if (YES.contains(word)) {
+            return true;
+        }
+        return NO.contains(word) ? false : null;
+    }
+
+    /**
+     * Returns the path that {@code text} means, below {@code base} if it is relative. Earlier builds took quotes and {@code ~} as parts
+     * of the name. If such a file or directory is in use, it stays in use, and the log has a warning.
+     *
+     * @param key the setting or the option
+     */
+    public static Path path(Path base, String key, String text) throws CommandFailure {
+        return path(base, key, text, LOG::warn);
+    }
+
+    static Path path(Path base, String key, String text, Consumer<String> warnings) throws CommandFailure {
+        String plain = plain(text);
+        boolean isBelowHome = plain.equals("~") || plain.startsWith("~/");
+        String home = System.getProperty("user.home", "");
+        Path meant = base.resolve(isBelowHome ? home + plain.substring(1) : plain);
+        Path literal = base.resolve(text);
+        String doubt = doubt(key, plain, isBelowHome, home);
+        if (doubt == null && meant.equals(literal)) {
+            return literal;
+        }
+        if (isInUse(literal) || (key.endsWith(SOCKET) && isInOwnDirectory(literal, meant))) {
+            warnings.accept(key + " is '" + text + "', and an earlier start has used " + literal
+                    + ", so the node goes on using it. To change this, stop the node, give " + literal
+                    + " a plain name, and set this name");
+            return literal;
+        }
+        if (doubt != null) {
+            throw new CommandFailure(ExitCode.USAGE, key + " is '" + text + "': " + doubt);
+        }
+        return meant;
+    }
+
+    /** Returns why it is not clear which path is meant, and what to write. Null if it is clear. */
+    private static @Nullable String doubt(String key, String plain, boolean isBelowHome, String home) {
+        if (isBelowHome && !home.startsWith("/")) {
+            return "this user has no home directory, so write the full path";
+        }
+        if (!isBelowHome && plain.startsWith("~")) {
+            return "only ~/ stands for a home directory, so write the full path";
+        }
+        if (plain.startsWith("$") || plain.contains("${")) {
+            return "variables are not replaced here, so write the full path";
+        }
+        return key.startsWith(SETTING) && plain.contains(" # ") ? "a comment needs a line of its own" : null;
+    }
+
+    /** Returns true if there is such a file, or a directory with files. A start that failed leaves an empty directory. */
+    private static boolean isInUse(Path literal) {
+        if (!Files.isDirectory(literal)) {
+            return Files.exists(literal);
+        }
+        try (Stream<Path> files = Files.list(literal)) {
+            return files.findAny().isPresent();
+        } catch (IOException | UncheckedIOException e) {
+            return true;
+        }
+    }
+
+    /** Returns true if an earlier start has made a directory for the control socket. The socket itself is deleted when a node stops. */
+    private static boolean isInOwnDirectory(Path literal, Path meant) {
+        Path directory = literal.getParent();
+        return directory != null && !directory.equals(meant.getParent()) && Files.isDirectory(directory);
+    }
+}

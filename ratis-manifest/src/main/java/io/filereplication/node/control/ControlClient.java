@@ -1,0 +1,164 @@
+package io.filereplication.node.control;
+
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
+import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto.ReplyCase;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
+import java.io.IOException;
+import java.nio.file.Path;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
+import org.jspecify.annotations.Nullable;
+
+/** A command's connection to a node. Sends one request after another and reads the replies. Not thread-safe. */
+public final class ControlClient implements AutoCloseable {
+    private final MessageChannel channel;
+    /**
+     * True if the node has received everything that it needs to change the manifest or the group. If the answer is lost after
+     * that, the change may have been made.
+     */
+    private boolean mayChange;
+    /** Number of files that the node still needs. */
+    private int files;
+
+    private ControlClient(MessageChannel channel) {
+        this.channel = channel;
+    }
+
+    public static ControlClient connect(Path socket) throws CommandFailure {
+        return new ControlClient(ControlSocket.connect(socket));
+    }
+
+    /** Receives each reply except the last one. May cancel the command. */
+    @FunctionalInterface
+    public interface Replies {
+        void accept(ReplyProto reply) throws CommandFailure;
+    }
+
+    /** Sends {@code request} and waits for its end. Returns the last reply. */
+    public DoneProto run(RequestProto request, Replies replies) throws CommandFailure {
+        begin(request);
+        return finish(replies);
+    }
+
+    /** Sends a request that is followed by files. */
+    public void begin(RequestProto request) throws CommandFailure {
+        files = request.getChange().getPutsCount() + request.getRestoreBackup().getPutsCount();
+        mayChange = switch (request.getCommandCase()) {
+            case CHANGE, RESTORE_BACKUP -> files == 0;
+            case ADD_MEMBER, REMOVE_MEMBER, ENABLE_FORMAT, REGISTER -> true;
+            default -> false;
+        };
+        send(request);
+    }
+
+    /**
+     * Offers the next file, and waits while the node copies the file. {@code replies} receives the progress. Returns false if the
+     * node cannot read the file: then {@link #upload} must send the bytes.
+     */
+    public boolean offer(OfferProto offer, Replies replies) throws CommandFailure {
+        send(UploadProto.newBuilder().setOffer(offer).build());
+        boolean copied = receive(ReplyCase.COPIED, replies).getCopied();
+        files -= copied ? 1 : 0;
+        mayChange = files == 0;
+        return copied;
+    }
+
+    /** Sends a part of the next file. {@code last} marks the end of that file. */
+    public void upload(ByteString data, boolean last) throws CommandFailure {
+        files -= last ? 1 : 0;
+        mayChange = files == 0;
+        send(UploadProto.newBuilder().setData(data).setLast(last).build());
+    }
+
+    private void send(MessageLite message) throws CommandFailure {
+        try {
+            channel.send(message);
+        } catch (IOException e) {
+            throw lastWord(e);
+        }
+    }
+
+    /** Reads the replies up to the last one. */
+    public DoneProto finish(Replies replies) throws CommandFailure {
+        return receive(ReplyCase.DONE, replies).getDone();
+    }
+
+    /** Passes replies on until one of the kind {@code awaited} arrives, and returns that one. */
+    private ReplyProto receive(ReplyCase awaited, Replies replies) throws CommandFailure {
+        while (true) {
+            ReplyProto reply;
+            try {
+                reply = next();
+            } catch (IOException e) {
+                throw lost(e);
+            }
+            if (reply == null) {
+                throw lost(null);
+            }
+            if (reply.hasFailure()) {
+                throw failure(reply.getFailure());
+            }
+            if (reply.getReplyCase() == awaited) {
+                return reply;
+            }
+            replies.accept(reply);
+        }
+    }
+
+    private @Nullable ReplyProto next() throws IOException {
+        ByteString message = channel.receive();
+        try {
+            return message == null ? null : ReplyProto.parseFrom(message);
+        } catch (InvalidProtocolBufferException e) {
+            throw new IOException("not a reply", e);
+        }
+    }
+
+    /**
+     * Returns the node's own error if there is one. A node that cancels a request sends the reason before it closes the
+     * connection, and this reason is more helpful than "broken pipe".
+     */
+    private CommandFailure lastWord(IOException brokenPipe) {
+        try {
+            for (ReplyProto reply = next(); reply != null; reply = next()) {
+                if (reply.hasFailure()) {
+                    return failure(reply.getFailure());
+                }
+            }
+        } catch (IOException e) {
+            brokenPipe.addSuppressed(e);
+        }
+        return lost(brokenPipe);
+    }
+
+    private static CommandFailure failure(FailureProto said) {
+        return new CommandFailure(ExitCode.of(said.getCode()), said.getSentence(), said.getStackTrace());
+    }
+
+    private CommandFailure lost(@Nullable IOException why) {
+        return mayChange
+                ? new CommandFailure(
+                        ExitCode.UNKNOWN,
+                        "The node closed the connection before it answered, so the change may have been made: check the node's log,"
+                                + " then 'stat' or 'status', or try again",
+                        why)
+                : new CommandFailure(
+                        ExitCode.NO_NODE,
+                        "The node closed the connection before the command ended. Nothing was changed: check the node's log, then try again",
+                        why);
+    }
+
+    @Override
+    public void close() {
+        try {
+            channel.close();
+        } catch (IOException e) {
+            // All results were received before, so nothing is lost.
+        }
+    }
+}

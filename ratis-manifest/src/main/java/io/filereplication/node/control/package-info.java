@@ -1,0 +1,12 @@
+/**
+ * The protocol between a command and a running node, over a Unix-domain socket on their machine.
+ *
+ * <p><b>Place in the flow:</b> between {@code cli}, which has the commands, and {@code node.command}, which executes them.
+ *
+ * <p><b>Invariant:</b> only the owner can use the socket. The socket's mode, its directory, and the kernel's information about
+ * the other end ensure this. So the commands add no way in over the network.
+ */
+@NullMarked
+package io.filereplication.node.control;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,144 @@
+package io.filereplication.node.http;
+
+import io.filereplication.NodeId;
+import io.filereplication.status.GroupOverview;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.Members;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.status.NodeStatus.ProcessStatus;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Asks all members for their status while somebody looks at the status page. Compares each answer with an earlier one, which gives the
+ * rates of transfers. Viewers within a second share one question, so they cannot flood the members.
+ *
+ * <p>Thread-safe. Never blocks.
+ */
+final class GroupWatch {
+    /** How long a member may take to answer. */
+    static final Duration LIMIT = Duration.ofSeconds(2);
+
+    private static final Duration SHARED = Duration.ofSeconds(1);
+    /** A member that has not applied an entry after this time is late. */
+    private static final Duration LATE = Duration.ofSeconds(2);
+    /** An earlier answer is too old to tell the present rate after this time. */
+    private static final Duration LONGEST_RATE = Duration.ofSeconds(30);
+
+    private final Members members;
+    private final Predicate<NodeId> isStranger;
+    private final Function<NodeId, Optional<Duration>> sinceAnswer;
+    private final Ticker time;
+    private @Nullable CompletableFuture<Look> latest;
+    private long askedNanos;
+    private @Nullable Look earlier;
+
+    /**
+     * @param isStranger returns true if the log of a member has another history
+     * @param sinceAnswer returns how long ago a member last answered this process
+     */
+    GroupWatch(
+            Members members,
+            Predicate<NodeId> isStranger,
+            Function<NodeId, Optional<Duration>> sinceAnswer,
+            Ticker time) {
+        this.members = members;
+        this.isStranger = isStranger;
+        this.sinceAnswer = sinceAnswer;
+        this.time = time;
+    }
+
+    /**
+     * The state of the group at one moment.
+     *
+     * @param sinceAnswer for each member that does not answer now: how long ago it did. Without those that never answered
+     * @param rates for each receiving member, the bytes per second from each sender; null until there are two answers to compare
+     */
+    record Look(
+            long nanos,
+            GroupOverview group,
+            Map<NodeId, Duration> sinceAnswer,
+            @Nullable Map<NodeId, Map<NodeId, Long>> rates) {}
+
+    /** The state of the group, at most a second old. Completes within {@link #LIMIT}, or a second later if the node is closing. */
+    CompletableFuture<Look> look() {
+        CompletableFuture<Look> asked = new CompletableFuture<>();
+        synchronized (this) {
+            long now = time.nanoTime();
+            if (latest != null && (!latest.isDone() || now - askedNanos < SHARED.toNanos())) {
+                return latest;
+            }
+            latest = asked;
+            askedNanos = now;
+        }
+        // The first future catches exceptions. Otherwise the page would wait for ever for this question.
+        CompletableFuture<Void> unused = CompletableFuture.completedFuture(LIMIT)
+                .thenCompose(members::nodes)
+                .orTimeout(LIMIT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS)
+                .exceptionally(failure -> onlyThisNode())
+                .thenAccept(answers -> asked.complete(compare(answers)))
+                .exceptionally(failure -> {
+                    asked.completeExceptionally(failure);
+                    return null;
+                });
+        return asked;
+    }
+
+    private Map<NodeId, MemberAnswer<NodeStatus>> onlyThisNode() {
+        NodeStatus here = members.here();
+        return Map.of(here.id(), new MemberAnswer.Answered<>(here));
+    }
+
+    private synchronized Look compare(Map<NodeId, MemberAnswer<NodeStatus>> answers) {
+        long now = time.nanoTime();
+        Look before = earlier;
+        long age = before == null ? 0 : now - before.nanos();
+        Set<NodeId> strangers = answers.keySet().stream().filter(isStranger).collect(Collectors.toSet());
+        long due = before != null && age >= LATE.toNanos() ? before.group().committedIndex() : -1;
+        GroupOverview overview = new GroupOverview(answers, strangers, due);
+        Map<NodeId, Duration> contacts = new HashMap<>();
+        overview.silent().keySet().forEach(id -> sinceAnswer.apply(id).ifPresent(since -> contacts.put(id, since)));
+        Map<NodeId, Map<NodeId, Long>> rates =
+                before == null || age > LONGEST_RATE.toNanos() ? null : rates(before.group(), overview);
+        Look look = new Look(now, overview, contacts, rates);
+        if (before == null || age >= LATE.toNanos()) {
+            earlier = look;
+        }
+        return look;
+    }
+
+    static Map<NodeId, Map<NodeId, Long>> rates(GroupOverview before, GroupOverview now) {
+        Map<NodeId, Map<NodeId, Long>> rates = new TreeMap<>();
+        now.nodes().forEach((id, node) -> {
+            NodeStatus then = before.nodes().get(id);
+            ProcessStatus from = then == null ? null : then.process();
+            ProcessStatus to = node.process();
+            if (from != null && to != null) {
+                // Negative after a restart of the member.
+                long millis = to.uptime().minus(from.uptime()).toMillis();
+                Map<NodeId, Long> senders = new TreeMap<>();
+                to.received().forEach((sender, bytes) -> {
+                    long more = bytes - from.received().getOrDefault(sender, 0L);
+                    if (millis > 0 && more > 0) {
+                        senders.put(sender, (long) (more * 1000.0 / millis));
+                    }
+                });
+                if (!senders.isEmpty()) {
+                    rates.put(id, senders);
+                }
+            }
+        });
+        return rates;
+    }
+}

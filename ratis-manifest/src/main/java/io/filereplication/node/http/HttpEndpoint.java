@@ -1,0 +1,280 @@
+package io.filereplication.node.http;
+
+import io.filereplication.metrics.PrometheusText;
+import io.filereplication.node.control.Json;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
+import java.time.Instant;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.ratis.thirdparty.io.netty.bootstrap.ServerBootstrap;
+import org.apache.ratis.thirdparty.io.netty.buffer.Unpooled;
+import org.apache.ratis.thirdparty.io.netty.channel.Channel;
+import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
+import org.apache.ratis.thirdparty.io.netty.channel.ChannelFutureListener;
+import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
+import org.apache.ratis.thirdparty.io.netty.channel.ChannelInitializer;
+import org.apache.ratis.thirdparty.io.netty.channel.EventLoopGroup;
+import org.apache.ratis.thirdparty.io.netty.channel.SimpleChannelInboundHandler;
+import org.apache.ratis.thirdparty.io.netty.channel.nio.NioEventLoopGroup;
+import org.apache.ratis.thirdparty.io.netty.channel.socket.SocketChannel;
+import org.apache.ratis.thirdparty.io.netty.channel.socket.nio.NioServerSocketChannel;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.DefaultFullHttpResponse;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.FullHttpRequest;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.FullHttpResponse;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpHeaderNames;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpHeaderValues;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpHeaders;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpMethod;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpObjectAggregator;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponseStatus;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpServerCodec;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpVersion;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.QueryStringDecoder;
+import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultEventExecutorGroup;
+import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultThreadFactory;
+import org.apache.ratis.thirdparty.io.netty.util.concurrent.EventExecutorGroup;
+import org.apache.ratis.thirdparty.io.netty.util.concurrent.Future;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The HTTP endpoint of a stand-alone node: status, health, readiness and metrics.
+ *
+ * <ul>
+ *   <li>{@code GET /}: the status of the group for people: HTML for a browser, otherwise text.
+ *   <li>{@code GET /runbook}: what to do about problems, for a browser.
+ *   <li>{@code GET /health}: 503 and the reasons if only a restart of the process helps, otherwise 200.
+ *   <li>{@code GET /ready}: 200 while the node is fully caught up, otherwise 503 and the reasons.
+ *   <li>{@code GET /metrics}: the text format of Prometheus.
+ * </ul>
+ *
+ * <p>Health and readiness are JSON: {@code {"ok":false,"reasons":["..."]}}. There is no authentication and no encryption.
+ * Anybody who can reach the address sees numbers and the names of peers and of the group, but no names of files and no file content. So let
+ * it listen on loopback, or in a network where everybody may see these.
+ *
+ * <p><b>Limits:</b> at most {@value #CONNECTIONS} connections are open; further ones are closed at once. Each connection gets one
+ * answer, and is closed after {@value #SECONDS} s at the latest. These limits apply to each endpoint separately.
+ *
+ * <p>Thread-safe.
+ */
+@SuppressWarnings(
+        "FutureReturnValueIgnored") // If sending an answer fails, its connection is closed. Nobody needs the future.
+public final class HttpEndpoint implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(HttpEndpoint.class);
+    private static final int THREADS = 2;
+    private static final int CONNECTIONS = 64;
+    private static final int SECONDS = 10;
+    private static final int REQUEST_BYTES = 8 * 1024;
+    private static final String TEXT = "text/plain; charset=utf-8";
+    private static final String HTML = "text/html; charset=utf-8";
+
+    private final FileReplicationNode node;
+    private final NodeProbe probe;
+    private final GroupWatch watch;
+    private final Runbook runbook = Runbook.load();
+    private final EventLoopGroup network;
+    private final EventExecutorGroup answering;
+    private final AtomicInteger connections = new AtomicInteger();
+    private final Channel server;
+
+    private HttpEndpoint(FileReplicationNode node, InetSocketAddress address) throws IOException {
+        this.node = node;
+        this.probe = new NodeProbe(node);
+        ReplicatedGroup group = node.group();
+        this.watch = new GroupWatch(group.members(), group::hasOtherHistory, group::sinceAnswer, System::nanoTime);
+        this.network = new NioEventLoopGroup(1, threads("-http"));
+        // Own threads, because reading the status may wait for a lock, and that must not block the network threads.
+        this.answering = new DefaultEventExecutorGroup(THREADS, threads("-http-answer"));
+        ChannelFuture bound = new ServerBootstrap()
+                .group(network)
+                .channel(NioServerSocketChannel.class)
+                .childHandler(new Connection())
+                .bind(address)
+                .awaitUninterruptibly();
+        this.server = bound.channel();
+        if (!bound.isSuccess()) {
+            close();
+            throw new IOException(bound.cause().getMessage(), bound.cause());
+        }
+    }
+
+    private DefaultThreadFactory threads(String name) {
+        return new DefaultThreadFactory(node.server().getId() + name, true);
+    }
+
+    /** Returns the default address: {@code port} on loopback. 0 means any free port. */
+    static InetSocketAddress loopback(int port) {
+        return new InetSocketAddress(InetAddress.getLoopbackAddress(), port);
+    }
+
+    /**
+     * Listens at {@code address} and answers from now on, even before {@code node} is started. Close the endpoint before the
+     * node.
+     *
+     * @throws IOException if it cannot listen at the address; the message names it
+     */
+    public static HttpEndpoint open(FileReplicationNode node, InetSocketAddress address) throws IOException {
+        if (address.isUnresolved()) {
+            throw new IOException("Cannot listen at the HTTP address " + text(address) + ": the host is unknown");
+        }
+        HttpEndpoint endpoint;
+        try {
+            endpoint = new HttpEndpoint(node, address);
+        } catch (IOException e) {
+            throw new IOException(
+                    "Cannot listen at the HTTP address " + text(address) + ": " + e.getMessage()
+                            + ". Stop what uses the port, or choose another",
+                    e);
+        }
+        if (!address.getAddress().isLoopbackAddress()) {
+            LOG.warn("{}: metrics are open to everybody who reaches {}", node, address);
+        }
+        return endpoint;
+    }
+
+    private static String text(InetSocketAddress address) {
+        return address.getHostString() + ":" + address.getPort();
+    }
+
+    /** The address of the endpoint, with the actual port. */
+    public InetSocketAddress address() {
+        return (InetSocketAddress) server.localAddress();
+    }
+
+    private record Answer(HttpResponseStatus status, String type, String text) {}
+
+    private CompletableFuture<Answer> answer(FullHttpRequest request) {
+        if (request.decoderResult().isFailure()) {
+            return now(new Answer(HttpResponseStatus.BAD_REQUEST, TEXT, "This is not a valid request\n"));
+        }
+        if (!request.method().equals(HttpMethod.GET) && !request.method().equals(HttpMethod.HEAD)) {
+            return now(new Answer(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
+        }
+        try {
+            return route(new QueryStringDecoder(request.uri()).path(), request.headers())
+                    .exceptionally(this::failed);
+        } catch (RuntimeException e) {
+            return now(failed(e));
+        }
+    }
+
+    private static CompletableFuture<Answer> now(Answer answer) {
+        return CompletableFuture.completedFuture(answer);
+    }
+
+    private Answer failed(Throwable failure) {
+        LOG.error("{}: a request failed", this, failure);
+        return new Answer(HttpResponseStatus.INTERNAL_SERVER_ERROR, TEXT, "The request failed: see the node's log\n");
+    }
+
+    private CompletableFuture<Answer> route(String path, HttpHeaders headers) {
+        return switch (path) {
+            // The other members are asked, so this answer can take seconds. No thread waits for it.
+            case "/" -> watch.look().thenApplyAsync(look -> page(look, headers), answering);
+            case "/health" -> now(reasons(probe.needsRestart()));
+            case "/ready" -> now(reasons(probe.notReady()));
+            case "/metrics" ->
+                now(new Answer(HttpResponseStatus.OK, PrometheusText.CONTENT_TYPE, node.prometheusMetrics()));
+            case "/runbook" ->
+                now(runbook.isEmpty() ? notFound() : new Answer(HttpResponseStatus.OK, HTML, runbook.page()));
+            default -> now(notFound());
+        };
+    }
+
+    private static Answer notFound() {
+        return new Answer(HttpResponseStatus.NOT_FOUND, TEXT, "Use /, /health, /ready or /metrics\n");
+    }
+
+    private Answer page(GroupWatch.Look look, HttpHeaders headers) {
+        StatusPage page = new StatusPage(
+                node.toString(), node.group().members().here(), probe.notReady(), look, Instant.now(), runbook);
+        return headers.get(HttpHeaderNames.ACCEPT, "").contains("text/html")
+                ? new Answer(HttpResponseStatus.OK, HTML, page.html())
+                : new Answer(HttpResponseStatus.OK, TEXT, page.text());
+    }
+
+    private static Answer reasons(List<String> reasons) {
+        Map<String, Object> answer = new LinkedHashMap<>();
+        answer.put("ok", reasons.isEmpty());
+        answer.put("reasons", reasons);
+        return new Answer(
+                reasons.isEmpty() ? HttpResponseStatus.OK : HttpResponseStatus.SERVICE_UNAVAILABLE,
+                "application/json",
+                Json.text(answer) + "\n");
+    }
+
+    private static FullHttpResponse response(boolean withBody, Answer answer) {
+        byte[] body = answer.text().getBytes(StandardCharsets.UTF_8);
+        FullHttpResponse response = new DefaultFullHttpResponse(
+                HttpVersion.HTTP_1_1, answer.status(), Unpooled.wrappedBuffer(withBody ? body : new byte[0]));
+        response.headers()
+                .set(HttpHeaderNames.CONTENT_TYPE, answer.type())
+                .set(HttpHeaderNames.CONTENT_LENGTH, body.length)
+                .set(HttpHeaderNames.CACHE_CONTROL, HttpHeaderValues.NO_STORE)
+                .set(HttpHeaderNames.VARY, HttpHeaderNames.ACCEPT)
+                .set(HttpHeaderNames.CONTENT_SECURITY_POLICY, Html.SECURITY_POLICY)
+                .set("x-content-type-options", "nosniff")
+                .set("referrer-policy", "no-referrer")
+                .set(HttpHeaderNames.CONNECTION, HttpHeaderValues.CLOSE);
+        if (answer.status().equals(HttpResponseStatus.METHOD_NOT_ALLOWED)) {
+            response.headers().set(HttpHeaderNames.ALLOW, "GET, HEAD");
+        }
+        return response;
+    }
+
+    /** Prepares a new connection for a single request. */
+    private final class Connection extends ChannelInitializer<SocketChannel> {
+        @Override
+        protected void initChannel(SocketChannel channel) {
+            channel.closeFuture().addListener(closed -> connections.decrementAndGet());
+            if (connections.incrementAndGet() > CONNECTIONS) {
+                channel.close();
+                return;
+            }
+            Future<?> limit = channel.eventLoop().schedule(() -> channel.close(), SECONDS, TimeUnit.SECONDS);
+            channel.closeFuture().addListener(closed -> limit.cancel(false));
+            channel.pipeline()
+                    .addLast(new HttpServerCodec())
+                    .addLast(new HttpObjectAggregator(REQUEST_BYTES, true))
+                    .addLast(answering, new Answering());
+        }
+    }
+
+    private final class Answering extends SimpleChannelInboundHandler<FullHttpRequest> {
+        @Override
+        protected void channelRead0(ChannelHandlerContext context, FullHttpRequest request) {
+            boolean withBody = !request.method().equals(HttpMethod.HEAD);
+            answer(request)
+                    .thenAccept(answer ->
+                            context.writeAndFlush(response(withBody, answer)).addListener(ChannelFutureListener.CLOSE));
+        }
+
+        @Override
+        public void exceptionCaught(ChannelHandlerContext context, Throwable failure) {
+            LOG.debug("{}: a connection failed and is closed", HttpEndpoint.this, failure);
+            context.close();
+        }
+    }
+
+    /** Closes all connections and stops listening. Idempotent. */
+    @Override
+    public void close() {
+        server.close().awaitUninterruptibly();
+        network.shutdownGracefully(0, SECONDS, TimeUnit.SECONDS).awaitUninterruptibly(SECONDS, TimeUnit.SECONDS);
+        answering.shutdownGracefully(0, SECONDS, TimeUnit.SECONDS);
+    }
+
+    @Override
+    public String toString() {
+        return node + " over HTTP";
+    }
+}

@@ -1,0 +1,9 @@
+/**
+ * The HTTP endpoint of a stand-alone node: health, readiness, metrics, the status page and the runbook.
+ *
+ * <p><b>Invariant:</b> the endpoint only reads, and does not delay replication.
+ */
+@NullMarked
+package io.filereplication.node.http;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,186 @@
+package io.filereplication.upgrade;
+
+import io.filereplication.NodeId;
+import io.filereplication.client.Writer;
+import io.filereplication.log.NodeLog;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.Session;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.DateTimeException;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.InstantSource;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.ExecutionException;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Enables a newer log format when every member has understood it for a day. Until then, an operator can return to the older build.
+ *
+ * <p>Every node measures this day, so a new leader does not begin it again. The node writes the begin into a file, so a restart
+ * does not begin the day again either:
+ *
+ * <pre>
+ *   2 2026-11-22T10:00:00Z      every member has understood log format 2 since then
+ * </pre>
+ *
+ * <p>The day begins again when a member returns to an older build. A lost file also begins the day again, on this node only. A
+ * clock that jumps can make the day longer or shorter, but the log does not depend on the clock.
+ *
+ * <p>Only one thread at a time may call {@link #look}. {@link #enableNow} is thread-safe.
+ */
+public final class FormatUpgrade {
+    /** How long an operator can return to the older build after the last member was upgraded. */
+    public static final Duration ROOM_TO_GO_BACK = Duration.ofDays(1);
+
+    private static final Logger LOG = LoggerFactory.getLogger(FormatUpgrade.class);
+
+    private final Manifest manifest;
+    private final int newestFormat;
+    private final Supplier<Set<NodeId>> members;
+    private final Writer writer;
+    private final Path file;
+    private final InstantSource clock;
+    private final NodeLog log;
+    /** The content of the file, or null if there is none. */
+    private @Nullable Begun begun;
+
+    private boolean hasRead;
+
+    private record Begun(int format, Instant at) {}
+
+    /**
+     * Creates the upgrade.
+     *
+     * @param newestFormat the newest log format that this build understands
+     * @param file where this node writes the begin of the day; its directory must exist
+     */
+    public FormatUpgrade(
+            Manifest manifest,
+            int newestFormat,
+            Supplier<Set<NodeId>> members,
+            Writer writer,
+            Path file,
+            InstantSource clock,
+            NodeLog log) {
+        this.manifest = manifest;
+        this.newestFormat = newestFormat;
+        this.members = members;
+        this.writer = writer;
+        this.file = file;
+        this.clock = clock;
+        this.log = log;
+    }
+
+    /** Looks at the members' sessions. Each node calls this every few seconds. A leader also enables the format if it is time. */
+    public void look(boolean isLeader) throws IOException {
+        // Before the session is open, the manifest may show members as they were in the past.
+        if (!writer.opened().isDone()) {
+            return;
+        }
+        int common = newestFormat;
+        boolean hasAll = true;
+        Set<NodeId> known = members.get();
+        for (NodeId member : known) {
+            Session session = manifest.session(member);
+            hasAll &= session != null;
+            common = Math.min(common, session == null ? common : session.format());
+        }
+        if (common <= manifest.enabledFormat()) {
+            forget();
+        } else if (hasAll && !known.isEmpty() && isOver(common) && isLeader) {
+            log.info(LOG, "every member has understood log format {} for a day, so this leader enables it", common);
+            var unused = writer.enableFormat(common);
+        }
+    }
+
+    /** Returns true if every member has understood {@code format} for a day. Begins the day if necessary. */
+    private boolean isOver(int format) throws IOException {
+        Instant now = clock.instant();
+        Begun day = begun();
+        if (day == null || day.format() != format || day.at().isAfter(now)) {
+            day = new Begun(format, now);
+            begun = day;
+            log.info(
+                    LOG,
+                    "every member understands log format {}; it is enabled in {} hours, or now by 'member enable-format'. Until then,"
+                            + " all members can return to the older build",
+                    format,
+                    ROOM_TO_GO_BACK.toHours());
+            Files.writeString(file, format + " " + now + "\n");
+        }
+        return !now.isBefore(day.at().plus(ROOM_TO_GO_BACK));
+    }
+
+    private void forget() throws IOException {
+        if (begun() != null) {
+            Files.deleteIfExists(file);
+            begun = null;
+        }
+    }
+
+    private @Nullable Begun begun() throws IOException {
+        if (!hasRead) {
+            begun = Files.exists(file) ? read() : null;
+            if (begun == null) {
+                Files.deleteIfExists(file);
+            }
+            hasRead = true;
+        }
+        return begun;
+    }
+
+    private @Nullable Begun read() throws IOException {
+        String text = Files.readString(file);
+        try {
+            String[] words = text.strip().split(" ", 2);
+            Begun read = new Begun(Integer.parseInt(words[0]), Instant.parse(words[1]));
+            // If this node's last process was of an older build, the file is from an earlier upgrade.
+            return writer.replacedFormat() < read.format() ? null : read;
+        } catch (DateTimeException | NumberFormatException | ArrayIndexOutOfBoundsException e) {
+            log.warn(LOG, "{} is damaged, so the day before a new log format begins again", file, e);
+            return null;
+        }
+    }
+
+    /**
+     * Enables the newest log format of this build now. Does nothing if it is enabled already. Blocks.
+     *
+     * @return the newest enabled format
+     * @throws IOException if a member does not understand the format, or the log does not accept the entry
+     */
+    public int enableNow() throws IOException, InterruptedException {
+        if (newestFormat <= manifest.enabledFormat()) {
+            return manifest.enabledFormat();
+        }
+        Set<NodeId> older = new TreeSet<>();
+        Set<NodeId> known = members.get();
+        for (NodeId member : known) {
+            Session session = manifest.session(member);
+            if (session == null || session.format() < newestFormat) {
+                older.add(member);
+            }
+        }
+        if (known.isEmpty() || !older.isEmpty()) {
+            throw new IOException("Log format " + newestFormat + " is not enabled, because "
+                    + (known.isEmpty()
+                            ? "the members are not known yet"
+                            : "these members do not understand it: " + older)
+                    + ". Start each member with the new build, or remove it");
+        }
+        try {
+            var unused = writer.enableFormat(newestFormat).answer().get();
+        } catch (ExecutionException e) {
+            Throwable cause = e.getCause() == null ? e : e.getCause();
+            throw new IOException(
+                    "Log format " + newestFormat + " is not enabled yet: " + cause.getMessage() + ". Try again", e);
+        }
+        return manifest.enabledFormat();
+    }
+}

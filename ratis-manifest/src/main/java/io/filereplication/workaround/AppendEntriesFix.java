@@ -1,0 +1,249 @@
+package io.filereplication.workaround;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Collection;
+import java.util.OptionalLong;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.util.JavaUtils;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Works around two errors of a follower in Ratis 3.3.0.
+ *
+ * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again after a lost
+ * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then refuses such an
+ * entry, or the process ends, a committed change can be lost, and the follower never gets the entry again. The fix delays the
+ * confirmation until the entries are on the disk. If that takes too long, it replaces the confirmation by a request to send
+ * everything again that is not on disk. No thread of Ratis waits.
+ *
+ * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the log are of
+ * this kind, and some heartbeats. That entry may come from an earlier leader and may never have been committed. The follower then
+ * refuses the leader's entry forever, even after a restart. This happens in new groups on busy machines, if the first leader loses
+ * its majority at once. The fix lowers the commit index in such requests to the last entry that they contain. Ratis's own
+ * calculation then gives the right result: see {@code ServerImplUtils.effectiveCommitIndex}.
+ */
+public final class AppendEntriesFix implements ServerInterceptor {
+    /** After this time, the leader is told the truth instead. It then sends the entries again, with growing pauses. */
+    private static final Duration LONGEST_WAIT = Duration.ofSeconds(1);
+
+    /** Looks at the disk again soon, on the JDK's timer thread. A server can outlive the plugin, and needs the fix until its end. */
+    private static final Executor SOON = CompletableFuture.delayedExecutor(1, TimeUnit.MILLISECONDS, Runnable::run);
+
+    private final Supplier<@Nullable RaftServer> server;
+    private final Collection<Replacement> replacements = new ConcurrentLinkedQueue<>();
+
+    /** {@code server} returns null until the server is known; until then, confirmations pass unchecked. */
+    public AppendEntriesFix(Supplier<@Nullable RaftServer> server) {
+        this.server = server;
+    }
+
+    /** Entries of an earlier leader that Ratis is replacing on the disk. Compared by identity. */
+    private static final class Replacement {
+        private final RaftGroupId group;
+        private final long first;
+
+        Replacement(RaftGroupId group, long first) {
+            this.group = group;
+            this.first = first;
+        }
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        return new SimpleForwardingServerCallListener<>(handler.startCall(new Answers<>(call), headers)) {
+            @Override
+            @SuppressWarnings("unchecked") // The corrected message has the type of the original.
+            public void onMessage(Q message) {
+                if (message instanceof AppendEntriesRequestProto request) {
+                    AppendEntriesRequestProto safe = withSafeCommit(request);
+                    replaceEntries(safe);
+                    super.onMessage((Q) safe);
+                } else {
+                    super.onMessage(message);
+                }
+            }
+        };
+    }
+
+    private static AppendEntriesRequestProto withSafeCommit(AppendEntriesRequestProto request) {
+        int last = request.getEntriesCount() - 1;
+        return request.hasPreviousLog() || request.getLeaderCommit() <= last
+                ? request
+                : request.toBuilder().setLeaderCommit(last).build();
+    }
+
+    /**
+     * If the request replaces entries of an earlier leader, gives it to Ratis here, and notes the replacement until it is on the
+     * disk. Until then, Ratis's flush index still counts the old entries. Only this call has a future that ends with the
+     * replacement: an answer is lost with its connection. Ratis then gets the request again as usual, and finds all entries there.
+     */
+    private void replaceEntries(AppendEntriesRequestProto request) {
+        RaftServer running = server.get();
+        RaftGroupIdProto group = request.getServerRequest().getRaftGroupId();
+        RaftLog log = request.getEntriesCount() == 0 ? null : log(running, group);
+        OptionalLong first = log == null ? OptionalLong.empty() : firstReplaced(log, request);
+        if (running == null || log == null || first.isEmpty()) {
+            return;
+        }
+        Replacement replacement = new Replacement(RaftGroupId.valueOf(group.getId()), first.getAsLong());
+        replacements.add(replacement);
+        TermIndex last = TermIndex.valueOf(request.getEntries(request.getEntriesCount() - 1));
+        CompletableFuture<?> done;
+        try {
+            done = running.appendEntriesAsync(request.toBuilder()
+                    .setLeaderCommit(RaftLog.INVALID_LOG_INDEX)
+                    .build());
+        } catch (IOException | RuntimeException e) {
+            done = CompletableFuture.failedFuture(e);
+        }
+        var unused = done.whenComplete((reply, error) -> {
+            // After a failed write, the log worker of Ratis does nothing more, and its flush index stays wrong.
+            Throwable cause = error == null ? null : JavaUtils.unwrapCompletionException(error);
+            boolean logFailed = cause instanceof IOException && !isRefused(cause) && log.contains(last);
+            if (!logFailed) {
+                replacements.remove(replacement);
+            }
+        });
+    }
+
+    /**
+     * Ratis refuses a request while another thread writes to the log. After a lost connection, a leader's old and new connection may bring
+     * the same entries at the same time. The other thread has noted its own replacement.
+     */
+    private static boolean isRefused(Throwable failure) {
+        return failure.getCause() instanceof IllegalStateException;
+    }
+
+    private static OptionalLong firstReplaced(RaftLog log, AppendEntriesRequestProto request) {
+        TermIndex last = log.getLastEntryTermIndex();
+        return request.getEntriesList().stream()
+                .takeWhile(entry -> last != null && entry.getIndex() <= last.getIndex())
+                .filter(entry -> isOther(log.getTermIndex(entry.getIndex()), entry))
+                .mapToLong(LogEntryProto::getIndex)
+                .findFirst();
+    }
+
+    private static boolean isOther(@Nullable TermIndex own, LogEntryProto entry) {
+        return own != null && own.getTerm() != entry.getTerm();
+    }
+
+    /** Returns the log of any group of the server, or null if it is not open. */
+    static @Nullable RaftLog log(@Nullable RaftServer running, RaftGroupIdProto group) {
+        if (running == null) {
+            return null;
+        }
+        try {
+            RaftLog log =
+                    running.getDivision(RaftGroupId.valueOf(group.getId())).getRaftLog();
+            return log.isOpened() ? log : null;
+        } catch (IOException | IllegalStateException e) {
+            // The group was removed, or the server is just opening it.
+            return null;
+        }
+    }
+
+    /** Returns the answer if it is true, and null if it may become true soon. After {@code end}, returns a true answer instead. */
+    private @Nullable AppendEntriesReplyProto settled(AppendEntriesReplyProto answer, long end) {
+        RaftServer running = server.get();
+        if (running == null || answer.getResult() != AppendResult.SUCCESS) {
+            return answer;
+        }
+        long onDisk = lastOnDisk(running, answer.getServerReply().getRaftGroupId());
+        if (onDisk >= answer.getMatchIndex()) {
+            return answer;
+        }
+        return System.nanoTime() - end < 0
+                ? null
+                : answer.toBuilder()
+                        .setResult(AppendResult.INCONSISTENCY)
+                        .setNextIndex(onDisk + 1)
+                        .setMatchIndex(RaftLog.INVALID_LOG_INDEX)
+                        .build();
+    }
+
+    private long lastOnDisk(RaftServer running, RaftGroupIdProto group) {
+        RaftGroupId id = RaftGroupId.valueOf(group.getId());
+        // Must be read before the flush index, which is right when a replacement has ended.
+        long unreplaced = replacements.stream()
+                .filter(replacement -> replacement.group.equals(id))
+                .mapToLong(replacement -> replacement.first - 1)
+                .min()
+                .orElse(Long.MAX_VALUE);
+        RaftLog log = log(running, group);
+        return log == null ? RaftLog.INVALID_LOG_INDEX : Math.min(unreplaced, log.getFlushIndex());
+    }
+
+    /** Sends the answers of one stream in their order. The first one that waits for the disk delays the others, except heartbeats. */
+    private final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private final Queue<Waiting> waiting = new ArrayDeque<>();
+
+        private record Waiting(AppendEntriesReplyProto answer, long end) {}
+
+        Answers(ServerCall<Q, R> call) {
+            super(call);
+        }
+
+        @Override
+        public void sendMessage(R message) {
+            synchronized (waiting) {
+                if (message instanceof AppendEntriesReplyProto answer && !answer.getIsHearbeat()) {
+                    waiting.add(new Waiting(answer, System.nanoTime() + LONGEST_WAIT.toNanos()));
+                    if (waiting.size() == 1) {
+                        sendSettled();
+                    }
+                } else {
+                    super.sendMessage(message);
+                }
+            }
+        }
+
+        @SuppressWarnings("unchecked") // Each corrected message has the type of the original.
+        private void sendSettled() {
+            synchronized (waiting) {
+                while (!waiting.isEmpty()) {
+                    Waiting next = waiting.element();
+                    AppendEntriesReplyProto answer = settled(next.answer(), next.end());
+                    if (answer == null) {
+                        SOON.execute(this::sendSettled);
+                        return;
+                    }
+                    waiting.remove();
+                    super.sendMessage((R) answer);
+                }
+            }
+        }
+
+        /** Drops the answers that wait. The leader sends entries again that were not confirmed. */
+        @Override
+        public void close(Status status, Metadata trailers) {
+            synchronized (waiting) {
+                waiting.clear();
+                super.close(status, trailers);
+            }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+package io.filereplication.workaround;
+
+import java.io.IOException;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.LifeCycle;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Stands in for a group that the server finds on its disk while it starts, but that has no state machine. Usually the server removed
+ * the group earlier and left its directory. Ratis starts every such group, and does not start at all if one of them has no
+ * state machine. So this object removes the group from the server again as soon as the server runs. The directory stays.
+ */
+public final class LeftOverGroup extends BaseStateMachine {
+    private static final Logger LOG = LoggerFactory.getLogger(LeftOverGroup.class);
+    private static final int POLL_MILLIS = 10;
+
+    @Override
+    public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
+        super.initialize(server, group, storage);
+        LOG.error(
+                "{}: group {} is on the disk, but was not added to the plugin, so this server does not serve it. To serve it, add "
+                        + "it before the server is built. To forget it, delete {}",
+                server.getId(),
+                group,
+                storage.getStorageDir().getRoot());
+        Thread remover = new Thread(() -> remove(server, group), server.getId() + "-" + group + "-remove");
+        remover.setDaemon(true);
+        remover.start();
+    }
+
+    /** Waits until the server runs, because Ratis cannot remove a group that is starting. */
+    private static void remove(RaftServer server, RaftGroupId group) {
+        try {
+            while (server.getLifeCycleState() == LifeCycle.State.STARTING) {
+                Thread.sleep(POLL_MILLIS);
+            }
+            if (server.getLifeCycleState() == LifeCycle.State.RUNNING) {
+                RaftClientReply reply = server.groupManagement(GroupManagementRequest.newRemove(
+                        ClientId.randomId(), server.getId(), CallId.getAndIncrement(), group, false, false));
+                if (!reply.isSuccess()) {
+                    LOG.warn("{}: group {} was not removed", server.getId(), group, reply.getException());
+                }
+            }
+        } catch (IOException e) {
+            LOG.warn("{}: group {} was not removed", server.getId(), group, e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+}

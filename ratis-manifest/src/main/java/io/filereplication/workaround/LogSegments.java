@@ -1,0 +1,194 @@
+package io.filereplication.workaround;
+
+import io.filereplication.log.NodeLog;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
+import org.apache.ratis.server.raftlog.segmented.LogSegment;
+import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.util.SizeInBytes;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The files of a group's Raft log, before Ratis 3.3.0 opens them. If Ratis was interrupted while it renamed or deleted files, it
+ * does not start again, or refuses all new entries. This class finishes such work:
+ *
+ * <pre>
+ *   log_0-9, log_inprogress_10               a whole log
+ *   log_inprogress_0, log_inprogress_10      a power loss took the rename of the first file
+ *   log_0-9, log_20-29, log_inprogress_30    killed while old files were deleted, the newest of them first
+ *   log_inprogress_0, snapshot.1_50          killed after a snapshot was installed, before the old log was deleted
+ * </pre>
+ */
+public final class LogSegments {
+    private static final Logger LOG = LoggerFactory.getLogger(LogSegments.class);
+    private static final Pattern NAME = Pattern.compile("log_(?:inprogress_(\\d+).*|(\\d+)-(\\d+))");
+
+    /** {@code last} is -1 for an open file, whose last entry is only known by reading it. */
+    private record Segment(LogSegmentPath file, long first, long last) {
+        private static Segment of(LogSegmentPath file) {
+            Matcher name = NAME.matcher(String.valueOf(file.getPath().getFileName()));
+            if (!name.matches()) {
+                throw new IllegalArgumentException(file + " is not a file of a Raft log");
+            }
+            return name.group(1) != null
+                    ? new Segment(file, Long.parseLong(name.group(1)), -1)
+                    : new Segment(file, Long.parseLong(name.group(2)), Long.parseLong(name.group(3)));
+        }
+
+        private Path path() {
+            return file.getPath();
+        }
+
+        private boolean isOpen() {
+            return last < 0;
+        }
+    }
+
+    private final RaftStorage storage;
+    private final SizeInBytes limit;
+    private final NodeLog messages;
+    private final List<Segment> segments = new ArrayList<>();
+
+    /** {@code limit} is the size of the largest possible entry. */
+    public LogSegments(RaftStorage storage, SizeInBytes limit, NodeLog messages) throws IOException {
+        this.storage = storage;
+        this.limit = limit;
+        this.messages = messages;
+        read();
+    }
+
+    private void read() throws IOException {
+        segments.clear();
+        for (LogSegmentPath file : LogSegmentPath.getLogSegmentPaths(storage)) {
+            segments.add(Segment.of(file));
+        }
+    }
+
+    public boolean isEmpty() {
+        return segments.isEmpty();
+    }
+
+    /** Index of the first entry that all later entries follow without a gap; 0 for an empty log. */
+    public long start() {
+        return segments.isEmpty() ? 0 : segments.get(gapless()).first();
+    }
+
+    /** Position of the first file that all later files follow without a gap. */
+    private int gapless() {
+        int first = segments.size() - 1;
+        while (first > 0
+                && segments.get(first - 1).last() + 1 == segments.get(first).first()) {
+            first--;
+        }
+        return Math.max(first, 0);
+    }
+
+    /**
+     * Closes each open file that another one follows. Does nothing unless the first file ends where the next one begins, and is not
+     * newer: otherwise the next file may be a leftover of entries that were replaced.
+     */
+    public void close() throws IOException {
+        for (int i = 0; i < segments.size() - 1; i++) {
+            Segment open = segments.get(i);
+            Segment next = segments.get(i + 1);
+            if (open.isOpen() && follows(next, open)) {
+                Path closed = open.path().resolveSibling("log_" + open.first() + "-" + (next.first() - 1));
+                messages.warn(LOG, "renames {} to {}, because a power loss took the rename", open.path(), closed);
+                Files.move(open.path(), closed, StandardCopyOption.ATOMIC_MOVE);
+                makeDurable();
+            }
+        }
+        read();
+    }
+
+    private boolean follows(Segment next, Segment open) throws IOException {
+        LogEntryProto last = lastEntry(open);
+        LogEntryProto first = firstEntry(next);
+        return last != null
+                && last.getIndex() + 1 == next.first()
+                && (first == null || first.getTerm() >= last.getTerm())
+                && Files.getLastModifiedTime(next.path()).compareTo(Files.getLastModifiedTime(open.path())) >= 0;
+    }
+
+    private @Nullable LogEntryProto lastEntry(Segment segment) throws IOException {
+        List<LogEntryProto> entries = entries(segment);
+        return entries.isEmpty() ? null : entries.get(entries.size() - 1);
+    }
+
+    private @Nullable LogEntryProto firstEntry(Segment segment) throws IOException {
+        List<LogEntryProto> entries = entries(segment);
+        return entries.isEmpty() ? null : entries.get(0);
+    }
+
+    /** The first entry of the file and the last one. */
+    private List<LogEntryProto> entries(Segment segment) throws IOException {
+        List<LogEntryProto> ends = new ArrayList<>();
+        LogSegment.readSegmentFile(
+                segment.path().toFile(),
+                segment.file().getStartEnd(),
+                limit,
+                CorruptionPolicy.EXCEPTION,
+                null,
+                entry -> {
+                    if (ends.size() > 1) {
+                        ends.remove(1);
+                    }
+                    ends.add(entry);
+                });
+        return ends;
+    }
+
+    /**
+     * Deletes files that are followed by a gap, or all if the whole log ends before the snapshot at {@code snapshot}. The snapshot
+     * must be loaded already, and contains all these entries.
+     */
+    public void deleteCovered(long snapshot) throws IOException {
+        if (segments.isEmpty() || start() > snapshot + 1) {
+            return;
+        }
+        int covered = endsBefore(snapshot) ? segments.size() : gapless();
+        // The oldest first, so that another interruption leaves no new gap.
+        for (Segment old : segments.subList(0, covered)) {
+            messages.warn(LOG, "deletes {}, because the snapshot at {} contains its entries", old.path(), snapshot);
+            Files.delete(old.path());
+        }
+        if (covered > 0) {
+            makeDurable();
+            read();
+        }
+    }
+
+    private boolean endsBefore(long snapshot) throws IOException {
+        Segment newest = segments.get(segments.size() - 1);
+        if (!newest.isOpen() || newest.first() > snapshot) {
+            return !newest.isOpen() && newest.last() < snapshot;
+        }
+        try {
+            LogEntryProto last = lastEntry(newest);
+            return last == null || last.getIndex() < snapshot;
+        } catch (IOException e) {
+            LOG.debug("Ratis will report the damage", e);
+            return false;
+        }
+    }
+
+    private void makeDurable() throws IOException {
+        try (FileChannel directory =
+                FileChannel.open(storage.getStorageDir().getCurrentDir().toPath(), StandardOpenOption.READ)) {
+            directory.force(true);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+package io.filereplication.workaround;
+
+import java.util.EnumSet;
+import java.util.List;
+import org.apache.ratis.grpc.server.GrpcServices;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Puts this library's interceptors in front of Ratis's gRPC server. They see each message of other members before Ratis does, and
+ * each answer after Ratis. Each interceptor has one job. One that is also a
+ * {@link ServerTransportFilter} hears of new connections.
+ */
+public final class RaftInterceptors implements GrpcServices.Customizer {
+    private final GrpcServices.Customizer next;
+    private final List<ServerInterceptor> interceptors;
+
+    /**
+     * @param next the application's own customizer, which is called as before; may be null
+     * @param interceptors the last one is nearest to the network: it sees requests first and answers last
+     */
+    public RaftInterceptors(GrpcServices.@Nullable Customizer next, List<ServerInterceptor> interceptors) {
+        this.next = next == null ? GrpcServices.Customizer.getDefaultInstance() : next;
+        this.interceptors = List.copyOf(interceptors);
+    }
+
+    @Override
+    public NettyServerBuilder customize(NettyServerBuilder builder, EnumSet<GrpcServices.Type> types) {
+        NettyServerBuilder customized = next.customize(builder, types);
+        for (ServerInterceptor interceptor : interceptors) {
+            customized.intercept(interceptor);
+            if (interceptor instanceof ServerTransportFilter connections) {
+                customized.addTransportFilter(connections);
+            }
+        }
+        return customized;
+    }
+}

@@ -1,0 +1,221 @@
+package io.filereplication.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.NodeId;
+import io.filereplication.membership.FirstAnswers.Decision;
+import io.filereplication.membership.FirstAnswers.Kind;
+import io.filereplication.status.MemberLog;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** The first start of n1, whose list is n1, n2 and n3. Tries all answers of the others, in all orders. */
+final class FirstAnswersTest {
+    private static final NodeId SELF = NodeId.of("n1");
+    private static final List<NodeId> OTHERS = List.of(NodeId.of("n2"), NodeId.of("n3"));
+
+    /** The answer of a member. */
+    private enum Said {
+        NOTHING(false, "", false, false),
+        EMPTY(false, "n1 n2 n3", false, false),
+        EMPTY_WITH_ANOTHER_LIST(false, "n2 n3", false, false),
+        BEGUN_WITH_NEW_MEMBER(true, "n1 n2 n3", true, false),
+        BEGUN_AND_MEMBER_HAS_WRITTEN(true, "n1 n2 n3", true, true),
+        BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER(true, "n1 n2 n3", false, true),
+        BEGUN_AND_CUT_OFF(true, "n1 n2 n3", false, false),
+        BEGUN_WITHOUT_NODE(true, "n2 n3", true, false);
+
+        private final boolean isBegun;
+        private final String members;
+        private final boolean hasLeader;
+        private final boolean hasAsker;
+
+        Said(boolean isBegun, String members, boolean hasLeader, boolean hasAsker) {
+            this.isBegun = isBegun;
+            this.members = members;
+            this.hasLeader = hasLeader;
+            this.hasAsker = hasAsker;
+        }
+
+        MemberLog by(NodeId member) {
+            Set<NodeId> ids = Stream.of(members.split(" "))
+                    .filter(id -> !id.isEmpty())
+                    .map(NodeId::of)
+                    .collect(Collectors.toSet());
+            return new MemberLog(member, isBegun, "", "", ids, hasLeader, hasAsker);
+        }
+    }
+
+    /** The answers of n2 and n3, one after another. */
+    private record Course(Said first, Said second, boolean joins, boolean isLate) {
+        Kind decide(boolean isReversed) {
+            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, joins);
+            List<Integer> order = isReversed ? List.of(1, 0) : List.of(0, 1);
+            for (int member : order) {
+                Said said = member == 0 ? first : second;
+                if (said != Said.NOTHING) {
+                    answers.add(OTHERS.get(member), said.by(OTHERS.get(member)));
+                }
+            }
+            return answers.decide(isLate).kind();
+        }
+
+        boolean has(Said... any) {
+            return Stream.of(any).anyMatch(said -> said == first || said == second);
+        }
+    }
+
+    private static List<Course> all() {
+        List<Course> courses = new ArrayList<>();
+        for (Said first : Said.values()) {
+            for (Said second : Said.values()) {
+                for (boolean joins : new boolean[] {false, true}) {
+                    courses.add(new Course(first, second, joins, false));
+                    courses.add(new Course(first, second, joins, true));
+                }
+            }
+        }
+        return courses;
+    }
+
+    @Test
+    void theOrderOfTheAnswersDoesNotMatter() {
+        assertThat(all()).allSatisfy(course -> assertThat(course.decide(false)).isEqualTo(course.decide(true)));
+    }
+
+    /** The members vote only for a node on their lists, so n1 can only begin a group with those that answered nothing else. */
+    @Test
+    void nobodyBeginsASecondGroup() {
+        for (Course course : all()) {
+            boolean isKnown = course.has(Said.BEGUN_WITH_NEW_MEMBER);
+            if (course.decide(false) == Kind.TAKE_PART && !isKnown) {
+                assertThat(course.has(Said.BEGUN_WITHOUT_NODE, Said.EMPTY_WITH_ANOTHER_LIST))
+                        .as("%s", course)
+                        .isFalse();
+                if (course.joins()) {
+                    assertThat(List.of(course.first(), course.second()))
+                            .as("%s", course)
+                            .containsOnly(Said.EMPTY);
+                }
+            }
+        }
+    }
+
+    @Test
+    void aNodeThatLostItsLogNeverVotesWhileAnotherMemberMayHaveEntriesThatNobodyElseHas() {
+        for (Course course : all()) {
+            if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN)) {
+                assertThat(course.decide(false)).as("%s", course).isEqualTo(Kind.LOST);
+            } else if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
+                    && course.has(Said.NOTHING, Said.BEGUN_WITHOUT_NODE)) {
+                assertThat(course.decide(false)).as("%s", course).isIn(Kind.WAIT, Kind.ABSENT);
+            }
+        }
+    }
+
+    /** Ratis counts no vote of an empty log for a candidate with committed entries. So two empty nodes would elect one of themselves. */
+    @Test
+    void nodesWithEmptyLogsNeverBeginBesideAMemberThatHasTheGroupAndNoLeader() {
+        for (Course course : all()) {
+            if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
+                    && !course.has(Said.BEGUN_WITH_NEW_MEMBER)) {
+                assertThat(course.decide(false)).as("%s", course).isNotEqualTo(Kind.TAKE_PART);
+            }
+        }
+    }
+
+    @Test
+    void anOlderBuildWithoutALeaderIsAwaitedToo() {
+        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+        Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
+        answers.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, null, "", members, false, false));
+        answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
+
+        assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAIT);
+    }
+
+    /** Three new nodes, in any order of their starts, and however long the last one takes. */
+    @Test
+    void newNodesBeginAsSoonAsAllHaveAnswered() {
+        for (boolean joins : new boolean[] {false, true}) {
+            assertThat(new Course(Said.EMPTY, Said.NOTHING, joins, false).decide(false))
+                    .isEqualTo(Kind.WAIT);
+            assertThat(new Course(Said.EMPTY, Said.EMPTY, joins, false).decide(false))
+                    .isEqualTo(Kind.TAKE_PART);
+        }
+    }
+
+    /** Without a group that it could join, a majority of the listed members begins. */
+    @Test
+    void onlyANodeThatMayJoinWaitsForEverForASilentMember() {
+        assertThat(new Course(Said.EMPTY, Said.NOTHING, false, true).decide(false))
+                .isEqualTo(Kind.TAKE_PART);
+        assertThat(new Course(Said.EMPTY, Said.NOTHING, true, true).decide(false))
+                .isEqualTo(Kind.WAIT);
+    }
+
+    /** A member of an older build that was restarted does not know at first that it has the group. */
+    @Test
+    void aMemberThatHadTheGroupStillHasItAfterItsRestart() {
+        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, true);
+        answers.add(OTHERS.get(0), Said.BEGUN_WITHOUT_NODE.by(OTHERS.get(0)));
+        answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
+        answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
+
+        assertThat(answers.decide(true).kind()).isEqualTo(Kind.ABSENT);
+    }
+
+    /** For example, the member has refused the question. It may have the group. */
+    @Test
+    void aMemberThatCannotTellIfItHasTheGroupHasNotAnswered() {
+        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+        answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
+        answers.add(OTHERS.get(1), new MemberLog(OTHERS.get(1), false, null, "", Set.of(), false, false));
+
+        assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAIT);
+    }
+
+    @Test
+    void aMemberThatCannotTellIfTheNodeHasLostItsLogIsNotTrustedByANodeThatCanJoin() {
+        for (boolean joins : new boolean[] {false, true}) {
+            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, joins);
+            answers.add(
+                    OTHERS.get(0),
+                    new MemberLog(OTHERS.get(0), true, null, "", Set.of(SELF, OTHERS.get(0)), true, false));
+
+            assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAIT : Kind.TAKE_PART);
+        }
+    }
+
+    @Test
+    void aNodeThatHasTakenPartAndLostNothingGoesOn() {
+        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, false, true);
+        answers.add(OTHERS.get(0), Said.BEGUN_AND_MEMBER_HAS_WRITTEN.by(OTHERS.get(0)));
+
+        assertThat(answers.decide(false).kind()).isEqualTo(Kind.TAKE_PART);
+    }
+
+    @Test
+    void everySentenceNamesTheWayOut() {
+        Set<Kind> seen = new HashSet<>();
+        for (Said said : Said.values()) {
+            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+            answers.add(OTHERS.get(0), said.by(OTHERS.get(0)));
+            Decision decision = answers.decide(false);
+            switch (decision.kind()) {
+                case ABSENT -> assertThat(decision.sentence()).contains("--join", "'member add' on n2");
+                case LOST -> assertThat(decision.sentence()).contains("--join", "'member remove n1' on n2");
+                case WAIT -> assertThat(decision.sentence()).startsWith("waits").containsAnyOf("n2", "n3");
+                case TAKE_PART -> assertThat(decision.sentence()).isEmpty();
+            }
+            seen.add(decision.kind());
+        }
+        assertThat(seen).isEqualTo(EnumSet.allOf(Kind.class));
+    }
+}

@@ -1,0 +1,234 @@
+package io.filereplication.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.NodeId;
+import io.filereplication.status.MemberTransport;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.time.ManualScheduler;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.Collection;
+import java.util.Deque;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.exceptions.StateMachineException;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+
+/** Whose votes and log entries a node takes. The test answers for the sender. */
+final class HistoriesTest {
+    private static final UUID OURS = new UUID(1, 1);
+    private static final UUID THEIRS = new UUID(2, 2);
+    private static final NodeId OTHER = NodeId.of("n2");
+
+    private final ManualScheduler time = new ManualScheduler();
+    private final Deque<CompletableFuture<ByteString>> questions = new ArrayDeque<>();
+    private final Histories.Sender connection = new Histories.Sender();
+    private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
+    private @Nullable UUID own = OURS;
+    private @Nullable Supplier<Collection<RaftPeer>> asked;
+    private final Histories histories = histories(false);
+
+    private Histories histories(boolean isOfApplication) {
+        return new Histories(
+                NodeId.of("n1"),
+                () -> own,
+                () -> members,
+                peers -> {
+                    asked = peers;
+                    return new Questions();
+                },
+                time,
+                isOfApplication);
+    }
+
+    private final class Questions implements MemberTransport {
+        @Override
+        public Set<NodeId> others() {
+            return Set.of(OTHER);
+        }
+
+        @Override
+        public CompletableFuture<ByteString> ask(NodeId member, ByteString question) {
+            questions.add(new CompletableFuture<>());
+            return questions.getLast();
+        }
+    }
+
+    private static RaftPeer peer(String id) {
+        return RaftPeer.newBuilder().setId(id).setAddress(id + ":1").build();
+    }
+
+    private CompletableFuture<Optional<String>> message() {
+        return histories.refusal(connection, OTHER, null, false);
+    }
+
+    private void answer(NodeStatusProto.Builder answer) {
+        questions.remove().complete(answer.setId("n2").build().toByteString());
+    }
+
+    private static NodeStatusProto.Builder history(UUID history) {
+        return NodeStatusProto.newBuilder().setHistory(history.toString());
+    }
+
+    @Test
+    void aMessageWaitsUntilTheSenderHasNamedTheSameHistoryAndLaterOnesPassAtOnce() {
+        CompletableFuture<Optional<String>> first = message();
+        assertThat(first).isNotDone();
+
+        answer(history(OURS));
+
+        assertThat(first).isCompletedWithValue(Optional.empty());
+        assertThat(message()).isCompletedWithValue(Optional.empty());
+        assertThat(questions).isEmpty();
+        assertThat(histories.problems()).isEmpty();
+    }
+
+    @Test
+    void aMessageFromAnotherHistoryIsRefusedAndTheOperatorHearsOfIt() {
+        CompletableFuture<Optional<String>> first = message();
+        answer(history(THEIRS));
+
+        assertThat(first.join()).isPresent();
+        assertThat(histories.problems())
+                .singleElement()
+                .asString()
+                .contains("n2")
+                .contains("member add");
+        assertThat(histories.isOther(OTHER)).isTrue();
+    }
+
+    @Test
+    void afterThePluginHasClosedTheLastAnswerCounts() {
+        var unused = message();
+        answer(history(THEIRS));
+        unused = message();
+        questions.remove().completeExceptionally(new IOException("closed"));
+
+        histories.stopAsking();
+
+        assertThat(message().join()).isPresent();
+        assertThat(histories.refusal(new Histories.Sender(), NodeId.of("n3"), peer("n3"), false))
+                .isCompletedWithValue(Optional.empty());
+        assertThat(questions).isEmpty();
+    }
+
+    @Test
+    void aLeaderAddsANodeAtItsFirstStartOnlyIfTheGroupLacksIt() {
+        own = null;
+        CompletableFuture<Optional<String>> decision = new CompletableFuture<>();
+        histories.openAfter(decision, () -> true);
+        assertThat(histories.refusal(connection, OTHER, null, true)).isCompletedWithValue(Optional.empty());
+
+        histories.openAfter(decision, () -> false);
+        CompletableFuture<Optional<String>> early = histories.refusal(connection, OTHER, null, true);
+        decision.complete(Optional.of("lost"));
+        assertThat(early).isCompletedWithValue(Optional.of("lost"));
+    }
+
+    /** The member was emptied and has joined again, without a new process. */
+    @Test
+    void aRefusedSenderIsAskedAgainWithItsNextMessage() {
+        var unused = message();
+        answer(history(THEIRS));
+
+        CompletableFuture<Optional<String>> later = message();
+        answer(history(OURS));
+
+        assertThat(later).isCompletedWithValue(Optional.empty());
+        assertThat(histories.problems()).isEmpty();
+    }
+
+    @Test
+    void anEmptyLogTakesWhatTheLeaderSendsWithoutAQuestion() {
+        own = null;
+
+        assertThat(message()).isCompletedWithValue(Optional.empty());
+        assertThat(questions).isEmpty();
+    }
+
+    /** Two nodes have begun the group anew a moment ago, and nothing is committed there. Their first entries look like ours. */
+    @Test
+    void aLeaderWithoutAHistoryIsRefused() {
+        CompletableFuture<Optional<String>> message = message();
+        answer(NodeStatusProto.newBuilder().setHistory(""));
+
+        assertThat(message.join()).isPresent();
+        assertThat(histories.problems()).isEmpty();
+    }
+
+    /** After a restart, a leader does not know which entries of its log were committed. Without our confirmation it never learns it. */
+    @Test
+    void aLeaderWhoseLastEntriesBeginOurHistoryIsWelcome() {
+        CompletableFuture<Optional<String>> message = message();
+        answer(NodeStatusProto.newBuilder().setHistory("").setNextHistory(OURS.toString()));
+
+        assertThat(message).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void aMemberThatCannotNameItsHistoryIsWelcome() {
+        CompletableFuture<Optional<String>> ofOlderBuild = message();
+        answer(NodeStatusProto.newBuilder().setCommittedIndex(9));
+        assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
+
+        CompletableFuture<Optional<String>> ofApplication =
+                histories.refusal(new Histories.Sender(), OTHER, null, false);
+        questions.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
+        assertThat(ofApplication).isCompletedWithValue(Optional.empty());
+    }
+
+    /** Ratis's BaseStateMachine gives every query an empty answer. Others answer with their own state. */
+    @Test
+    void aMemberWhoseApplicationAnswersSomethingElseIsWelcome() {
+        for (ByteString answer : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
+            CompletableFuture<Optional<String>> message = histories.refusal(new Histories.Sender(), OTHER, null, false);
+            questions.remove().complete(answer);
+
+            assertThat(message).isCompletedWithValue(Optional.empty());
+        }
+    }
+
+    @Test
+    void onlyAMemberWithAnApplicationsOwnStateMachineNeedNotAnswer() {
+        CompletableFuture<Optional<String>> ofManifest = message();
+        questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
+        assertThat(ofManifest.join()).isPresent();
+
+        CompletableFuture<Optional<String>> ofApplication =
+                histories(true).refusal(new Histories.Sender(), OTHER, null, false);
+        questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
+        assertThat(ofApplication).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void aLeaderThatIsNotKnownYetIsAskedAtTheAddressInItsMessage() {
+        members = List.of(peer("n1"));
+        var unused = histories.refusal(connection, OTHER, peer("n2"), false);
+
+        assertThat(questions).hasSize(1);
+        assertThat(asked.get()).containsExactly(peer("n2"));
+    }
+
+    /** The node began with an empty log and without a list. A leader that is adding it marks its messages. */
+    @Test
+    void aNodeThatSomebodyTakesForAMemberAlthoughItsLogIsEmptyHasLostItsLog() {
+        own = null;
+        histories.onlyAddedWhile(() -> own == null);
+
+        assertThat(histories.refusal(connection, OTHER, null, true)).isCompletedWithValue(Optional.empty());
+        assertThat(histories.problems()).isEmpty();
+        assertThat(message().join()).isPresent();
+        assertThat(histories.problems()).singleElement().asString().contains("'member remove n1'");
+
+        own = OURS;
+        assertThat(histories.problems()).isEmpty();
+    }
+}

@@ -1,0 +1,130 @@
+package io.filereplication.node.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.ThreadScheduler;
+import java.io.IOException;
+import java.net.UnixDomainSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** One failed connection does not affect the next ones. */
+@Timeout(30)
+class ControlServerTest {
+    @TempDir
+    Path directory;
+
+    /** Rejects the second task, which is the first connection. */
+    private static final class RefusesOnce implements Scheduler {
+        private final Scheduler real = new ThreadScheduler("control-test", 3);
+        private final AtomicInteger tasks = new AtomicInteger();
+
+        @Override
+        public void execute(Runnable task) {
+            if (tasks.incrementAndGet() == 2) {
+                throw new RejectedExecutionException("expected by the test");
+            }
+            real.execute(task);
+        }
+
+        @Override
+        public Cancellable schedule(Duration delay, Runnable task) {
+            return real.schedule(delay, task);
+        }
+
+        @Override
+        public void sleep(Duration duration) throws InterruptedException {
+            real.sleep(duration);
+        }
+
+        @Override
+        public long nanoTime() {
+            return real.nanoTime();
+        }
+
+        @Override
+        public void close() {
+            real.close();
+        }
+    }
+
+    @Test
+    void aConnectionThatNoWorkerHasRoomForIsHungUpOnAndTheNextIsServed() throws Exception {
+        Path path = directory.resolve("s");
+        try (ControlServer server = ControlServer.listen(
+                        path, "test", new RefusesOnce(), connection -> connection.write(ByteBuffer.wrap(new byte[7])));
+                SocketChannel refused = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+            assertThat(refused.read(ByteBuffer.allocate(10)))
+                    .as("%s closes the connection", server)
+                    .isEqualTo(-1);
+
+            for (int i = 0; i <= ControlServer.CONNECTIONS; i++) {
+                try (SocketChannel served = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+                    assertThat(served.read(ByteBuffer.allocate(10))).isEqualTo(7);
+                    assertThat(served.read(ByteBuffer.allocate(10))).isEqualTo(-1);
+                }
+            }
+        }
+    }
+
+    private static int greeting(Path path) throws IOException {
+        try (SocketChannel command = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+            return command.read(ByteBuffer.allocate(10));
+        }
+    }
+
+    private ControlServer listen(Path path) throws Exception {
+        return ControlServer.listen(
+                path,
+                "test",
+                new ThreadScheduler("control-test", 3),
+                connection -> connection.write(ByteBuffer.wrap(new byte[7])));
+    }
+
+    @Test
+    void aDeletedSocketIsMadeAgain() throws Exception {
+        Path path = directory.resolve("s");
+        try (ControlServer server = listen(path)) {
+            for (int i = 0; i < 2; i++) {
+                assertThat(greeting(path)).as("%s", server).isEqualTo(7);
+                Files.delete(path);
+                // The file exists before the server listens.
+                Awaitility.await()
+                        .atMost(Duration.ofSeconds(60))
+                        .ignoreExceptions()
+                        .until(() -> greeting(path) == 7);
+            }
+            assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(path)))
+                    .isEqualTo("rw-------");
+        }
+        assertThat(path).doesNotExist();
+    }
+
+    @Test
+    void theSocketOfAnotherNodeIsLeftAlone() throws Exception {
+        Path path = directory.resolve("s");
+        Path moved = directory.resolve("moved");
+        ControlServer first = listen(path);
+        try (ServerSocketChannel second = ControlSocket.listen(moved)) {
+            Files.move(moved, path, StandardCopyOption.REPLACE_EXISTING);
+
+            first.close();
+
+            assertThat(path).as("%s", second).exists();
+        }
+    }
+}

@@ -1,0 +1,29 @@
+package io.filereplication.node.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.OutcomeUnknownException;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.nio.file.AccessDeniedException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import org.junit.jupiter.api.Test;
+
+/** A failure becomes a sentence that is true, and names the way out. */
+class FailuresTest {
+    @Test
+    void aDeniedFileNamesTheUserWhoNeedsThePermission() {
+        assertThat(Failures.of(new AccessDeniedException("/backups")))
+                .hasMessageContaining("The node's user may not use /backups");
+    }
+
+    @Test
+    void aCommandThatGotNoAnswerBeforeItsWorkHasDoneNothing() {
+        CommandFailure failure = Failures.beforeWork(
+                new ExecutionException(new OutcomeUnknownException("no answer", new CompletableFuture<>())));
+
+        assertThat(failure.code()).isEqualTo(ExitCode.FAILED);
+        assertThat(failure).hasMessageContaining("Nothing was done");
+    }
+}

@@ -1,0 +1,26 @@
+package io.filereplication.node.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.NodeId;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** A command says for whom it waits. */
+class WaitingTest {
+    private static final NodeId N2 = NodeId.of("n2");
+    private static final NodeId N3 = NodeId.of("n3");
+
+    @Test
+    void namesTheVotersThatDoNotAnswer() {
+        assertThat(Waiting.reason(3, List.of(N2, N3), true))
+                .isEqualTo("Waiting for a majority of the 3 voters: n2, n3 do not answer");
+        assertThat(Waiting.reason(3, List.of(N3), false)).isEqualTo("Waiting for a leader: n3 does not answer");
+        assertThat(Waiting.reason(3, List.of(), true)).isEqualTo("Waiting for other members to copy the files");
+    }
+
+    @Test
+    void aNodeWithoutMembersWaitsToBeAdded() {
+        assertThat(Waiting.reason(0, List.of(), false)).startsWith("Waiting until a group adds this node");
+    }
+}

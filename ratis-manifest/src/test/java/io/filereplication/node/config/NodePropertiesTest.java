@@ -1,0 +1,95 @@
+package io.filereplication.node.config;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.node.control.CommandFailure;
+import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Settings files as people and editors save them. */
+class NodePropertiesTest {
+    private static final String TEXT = "node.id = n1\nnode.http=off\n";
+    private static final Map<String, String> VALUES = Map.of("node.id", "n1", "node.http", "off");
+
+    @TempDir
+    Path home;
+
+    private final List<String> warnings = new ArrayList<>();
+
+    private Map<String, String> read(String text, Charset charset) throws Exception {
+        return NodeProperties.read(Files.write(home.resolve("node.properties"), text.getBytes(charset)), warnings::add);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                TEXT,
+                "\ufeff" + TEXT,
+                "\ufeff# comment\n" + TEXT,
+                "node.id = n1\r\nnode.http=off\r\n",
+                "\tnode.id\t=\tn1\t\n\n  node.http : off  ",
+                "\u00a0node.id\u00a0= n1\nnode.http off"
+            })
+    void aFileMeansTheSameHoweverItIsSaved(String text) throws Exception {
+        assertThat(read(text, StandardCharsets.UTF_8)).isEqualTo(VALUES);
+        assertThat(warnings).isEmpty();
+    }
+
+    @Test
+    void aFileInUtf16IsReadAndOneInLatin1IsRefused() throws Exception {
+        assertThat(read("\ufeff" + TEXT, StandardCharsets.UTF_16LE)).isEqualTo(VALUES);
+        assertThat(read("\ufeff" + TEXT, StandardCharsets.UTF_16BE)).isEqualTo(VALUES);
+        assertThatThrownBy(() -> read("node.group = \u00e4", StandardCharsets.ISO_8859_1))
+                .isInstanceOf(CommandFailure.class)
+                .hasMessageContaining("is not UTF-8 text: save it as UTF-8");
+    }
+
+    @Test
+    void linesOfMembersAddUp() throws Exception {
+        Map<String, String> values = new TreeMap<>(read(
+                "node.id = n1\nnode.peers = n1=h1:1:2, n2=old:1:2\nnode.peers = n2=h2:1:2\nnode.peers =\nnode.peers = n3=h3:1:2",
+                StandardCharsets.UTF_8));
+
+        assertThat(warnings).isEmpty();
+        assertThat(NodeSettings.of(home, values, warnings::add).peers())
+                .extracting(peer -> peer.getId() + "=" + peer.getAddress())
+                .containsExactly("n1=h1:1", "n2=h2:1", "n3=h3:1");
+        assertThat(warnings).singleElement().asString().contains("n2", "h2:1", "old:1");
+    }
+
+    @Test
+    void anyOtherRepeatedKeyIsReported() throws Exception {
+        assertThat(read("node.http = off\nnode.id = n1\nnode.http = 127.0.0.1:1", StandardCharsets.UTF_8))
+                .containsEntry("node.http", "127.0.0.1:1");
+        assertThat(warnings)
+                .singleElement()
+                .asString()
+                .startsWith("node.http is set more than once")
+                .contains("127.0.0.1:1");
+    }
+
+    /** The file that comes with the distribution: all settings of a node, most of them as comments. */
+    @Test
+    void theExampleHasEverySettingOfANodeAndNoOther() throws Exception {
+        String example = Files.readString(Path.of("../docs/deploy/node.properties"));
+
+        Map<String, String> all = read(example.replaceAll("(?m)^#(?=\\S+ = ?)", ""), StandardCharsets.UTF_8);
+
+        assertThat(warnings).isEmpty();
+        assertThat(all.keySet()).containsAll(NodeSettings.KNOWN).allMatch(KnownSettings::has);
+        assertThat(read(example, StandardCharsets.UTF_8))
+                .containsOnlyKeys(
+                        NodeSettings.PEERS, NodeSettings.TLS_KEY, NodeSettings.TLS_CERTIFICATE, NodeSettings.TLS_TRUST);
+    }
+}

@@ -1,0 +1,314 @@
+package io.filereplication.node.config;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The settings of a node process, and the errors for wrong ones. */
+class NodeSettingsTest {
+    private static final Path DIR = Path.of("/some/dir");
+
+    private final List<String> warnings = new ArrayList<>();
+
+    private static Map<String, String> values(String... more) {
+        Map<String, String> values = new HashMap<>();
+        values.put(NodeSettings.ID, "n1");
+        values.put(NodeSettings.PEERS, "n1=127.0.0.1:6001:6002,n2=[::1]:6003:6004");
+        for (int i = 0; i < more.length; i += 2) {
+            values.put(more[i], more[i + 1]);
+        }
+        return values;
+    }
+
+    @Test
+    void everythingHasADefaultBelowTheDirectoryButIdAndPeers() throws Exception {
+        NodeSettings settings = NodeSettings.of(DIR, values());
+
+        assertThat(settings.self().getAddress()).isEqualTo("127.0.0.1:6001");
+        assertThat(settings.self().getDataStreamAddress()).isEqualTo("127.0.0.1:6002");
+        assertThat(settings.group().getPeers())
+                .extracting(RaftPeer::getAddress)
+                .containsExactlyInAnyOrder("127.0.0.1:6001", "[::1]:6003");
+        assertThat(settings.files()).isEqualTo(DIR.resolve("files"));
+        assertThat(settings.raft()).isEqualTo(DIR.resolve("raft"));
+        assertThat(settings.secrets()).isEqualTo(DIR.resolve("secret"));
+        assertThat(settings.socket()).isEqualTo(DIR.resolve("control.socket"));
+        assertThat(settings.http().getPort()).isEqualTo(8470);
+        assertThat(settings.http().getAddress().isLoopbackAddress()).isTrue();
+    }
+
+    @Test
+    void otherKeysGoToRatis() throws Exception {
+        NodeSettings settings = NodeSettings.of(DIR, values("file.replication.pull.workers", "7"));
+
+        assertThat(settings.properties().get("file.replication.pull.workers")).isEqualTo("7");
+        assertThat(settings.properties().get("raft.server.rpc.timeout.min")).isEqualTo("1s");
+        assertThat(settings.properties().get("node.id")).isNull();
+    }
+
+    @Test
+    void aNameIsTheSameGroupOnEveryNodeAndAnUuidIsItself() throws Exception {
+        String uuid = "02511d47-d67c-49a3-9011-abb3109a44c1";
+
+        assertThat(NodeSettings.of(DIR, values("node.group", "a")).group().getGroupId())
+                .isEqualTo(
+                        NodeSettings.of(DIR, values("node.group", "a")).group().getGroupId())
+                .isNotEqualTo(
+                        NodeSettings.of(DIR, values("node.group", "b")).group().getGroupId());
+        assertThat(NodeSettings.of(DIR, values("node.group", uuid))
+                        .group()
+                        .getGroupId()
+                        .getUuid())
+                .hasToString(uuid);
+    }
+
+    /** The node may be the first one, so it begins the group with the others if nobody has it. */
+    @Test
+    void aNodeThatMayJoinHasTheListedMembersButNeverBeginsAlone() throws Exception {
+        NodeSettings settings = NodeSettings.of(DIR, values(NodeSettings.JOIN, "true"));
+        NodeSettings alone =
+                NodeSettings.of(DIR, values(NodeSettings.JOIN, "true", NodeSettings.PEERS, "n1=127.0.0.1:6001:6002"));
+
+        assertThat(settings.joins()).isTrue();
+        assertThat(settings.group().getPeers()).hasSize(2);
+        assertThat(alone.group().getPeers()).isEmpty();
+    }
+
+    @Test
+    void aNodeThatMayNotJoinHasNoNextSettings() throws Exception {
+        assertThat(NodeSettings.of(DIR, values()).next(true)).isNull();
+        NodeSettings joins = NodeSettings.of(DIR, values(NodeSettings.JOIN, "true"));
+        assertThat(joins.next(false)).as("its log is lost, and its id is given").isNull();
+        assertThat(joins.next(true).self().getId()).hasToString("n1");
+        assertThat(joins.next(true).group().getPeers()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0.0.0.0, 0.0.0.0, , ", "[::]:1:2, [::], 1, 2", "host:3:4, host, 3, 4"})
+    void whereANodeListensIsASettingOfRatis(String text, String host, String raftPort, String streamPort)
+            throws Exception {
+        RaftProperties properties =
+                NodeSettings.of(DIR, values(NodeSettings.LISTEN, text)).properties();
+
+        assertThat(properties.get("raft.grpc.server.host")).isEqualTo(host);
+        assertThat(properties.get("raft.grpc.server.port")).isEqualTo(raftPort);
+        assertThat(properties.get("raft.netty.dataStream.host")).isEqualTo(host);
+        assertThat(properties.get("raft.netty.dataStream.port")).isEqualTo(streamPort);
+    }
+
+    @Test
+    void aSettingOfRatisIsNotReplacedWithoutAWord() {
+        refused(
+                "raft.grpc.server.host is '127.0.0.2'",
+                values(NodeSettings.LISTEN, "127.0.0.1", "raft.grpc.server.host", "127.0.0.2"));
+        refused("node.listen is 'host:1'", values(NodeSettings.LISTEN, "host:1"));
+        refused("node.listen 'host:1:70000' has the port 70000", values(NodeSettings.LISTEN, "host:1:70000"));
+    }
+
+    @Test
+    void whatIsMissingOrUnknownIsNamed() {
+        Map<String, String> withoutId = values();
+        withoutId.remove(NodeSettings.ID);
+        Map<String, String> withoutPeers = values();
+        withoutPeers.remove(NodeSettings.PEERS);
+
+        refused("--id", withoutId);
+        refused("--peer", withoutPeers);
+        refused("--peer n9=", values(NodeSettings.ID, "n9"));
+        refused("node.peer", values("node.peer", "x"));
+        refused("file.replication.pull.workers", values("file.replication.pull.wokers", "9"));
+        refused("no setting rafft.server.port", values("rafft.server.port", "9"));
+        refused("twice", values(NodeSettings.PEERS, "n1=127.0.0.1:1:2,n1=127.0.0.1:3:4"));
+        refused("node.http", values(NodeSettings.HTTP, "8470"));
+        refused("node.tls.certificate", values("node.tls.key", "/dev/null"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "n1=h:1:2,n2=[::1]:3:4",
+                "\"n1=h:1:2, n2=[::1]:3:4\"",
+                "'n1=h:1:2', 'n2=[::1]:3:4'",
+                "n1=h:1:2; n2=[::1]:3:4;",
+                "n1 = h:1:2\u00a0n2=[::1]:3:4",
+                "n1=h:1:2,\u00a0n2=[::1]:3:4,"
+            })
+    void membersAreUnderstoodHoweverTheyAreSeparated(String text) throws Exception {
+        assertThat(NodeSettings.of(DIR, values(NodeSettings.PEERS, text)).peers())
+                .extracting(peer -> peer.getId() + "=" + peer.getAddress() + "=" + peer.getDataStreamAddress())
+                .containsExactly("n1=h:1=h:2", "n2=[::1]:3=[::1]:4");
+    }
+
+    /** Clusters of earlier builds have such ids. */
+    @Test
+    void quotesAndSpacesCanBelongToAnId() throws Exception {
+        Map<String, String> values = values(NodeSettings.PEERS, "\"n1\"=h:1:2, my node=h:3:4");
+
+        values.put(NodeSettings.ID, "\"n1\"");
+        assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("\"n1\"");
+        values.put(NodeSettings.ID, "'my node'");
+        assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("my node");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "n1=fr_node1:1:2, contains '_'",
+        "n1=h:0:2, port 0",
+        "n1=h:1:65536, port 65536",
+        "n1=h:1:1, two different ports",
+        "n1=h:1, needs two ports",
+        "n1=h, needs two ports",
+        "n1=::1:6001:6002, [::1]:6001:6002",
+        "n1:h:1:2, is not a member"
+    })
+    void aWrongMemberIsRefusedWithItsReason(String member, String reason) {
+        refused(reason, values(NodeSettings.PEERS, member));
+    }
+
+    /** Such a member never started, but the others run. */
+    @Test
+    void onePortForBothPurposesIsRefusedOnlyOnThatNode() throws Exception {
+        assertThat(NodeSettings.of(DIR, values(NodeSettings.PEERS, "n1=h:1:2,n2=h:3:3"))
+                        .peers())
+                .hasSize(2);
+    }
+
+    @Test
+    void aListThatGoesOnInTheNextLineIsExplained() {
+        refused("only after a backslash", values("n3", "host3.example:6001:6002"));
+    }
+
+    @Test
+    void joinIsUnderstoodOrRefused(@TempDir Path directory) throws Exception {
+        assertThat(NodeSettings.of(directory, values(NodeSettings.JOIN, "yes")).joins())
+                .isTrue();
+        Map<String, String> unclear = values(NodeSettings.JOIN, "false # a first member");
+        assertThatThrownBy(() -> NodeSettings.of(directory, unclear))
+                .hasMessage("node.join is 'false # a first member': write true or false");
+
+        // A node that has been started before starts again.
+        String group = NodeSettings.of(directory, values())
+                .group()
+                .getGroupId()
+                .getUuid()
+                .toString();
+        Files.createDirectories(directory.resolve("raft").resolve(group));
+        assertThat(NodeSettings.of(directory, unclear, warnings::add).group().getPeers())
+                .hasSize(2);
+        assertThat(warnings).singleElement().asString().startsWith("node.join");
+    }
+
+    @Test
+    void yesAndNoAreTranslatedForFileReplicationAndReportedForRatis() throws Exception {
+        String ofRatis = "raft.server.snapshot.auto.trigger.enabled";
+        RaftProperties properties = NodeSettings.of(
+                        DIR,
+                        values(
+                                "file.replication.insecure.network",
+                                "yes",
+                                "file.replication.pull.workers",
+                                "'1'",
+                                "raft.server.rpc.timeout.min",
+                                "\"3s\"",
+                                ofRatis,
+                                "no"),
+                        warnings::add)
+                .properties();
+
+        assertThat(properties.get("file.replication.insecure.network")).isEqualTo("true");
+        assertThat(properties.get("file.replication.pull.workers")).isEqualTo("1");
+        assertThat(properties.get("raft.server.rpc.timeout.min")).isEqualTo("3s");
+        assertThat(properties.get(ofRatis)).isEqualTo("no");
+        assertThat(warnings).singleElement().asString().contains(ofRatis, "Ratis uses its default");
+    }
+
+    @Test
+    void aSettingThatRatisDoesNotHaveIsReported() throws Exception {
+        NodeSettings.of(DIR, values("raft.sever.rpc.timeout.min", "3s"), warnings::add);
+
+        assertThat(warnings).singleElement().asString().contains("raft.sever.rpc.timeout.min", "ignores");
+    }
+
+    /** All nodes must agree on these names, and nodes of earlier builds use every character. */
+    @Test
+    void namesOfGroupsAndClustersStayAsTheyAre() throws Exception {
+        NodeSettings quoted = NodeSettings.of(
+                DIR, values(NodeSettings.GROUP, "\"files\"", NodeSettings.CLUSTER, "'prod'"), warnings::add);
+
+        assertThat(quoted.cluster()).isEqualTo("'prod'");
+        assertThat(quoted.group().getGroupId()).isEqualTo(NodeSettings.groupId("\"files\""));
+        assertThat(warnings).hasSize(2);
+    }
+
+    @Test
+    void theDocumentNamesEverySetting() throws Exception {
+        String document = Files.readString(Path.of("../docs/cli.md"));
+
+        for (String key : NodeSettings.KNOWN) {
+            assertThat(document).contains("`" + key + "`");
+        }
+    }
+
+    @Test
+    void httpCanBeOff() throws Exception {
+        assertThat(NodeSettings.of(DIR, values(NodeSettings.HTTP, NodeSettings.OFF))
+                        .http())
+                .isNull();
+    }
+
+    @Test
+    void tlsIsMutualOnBothPorts(@TempDir Path directory) throws Exception {
+        Path pem = Files.createFile(directory.resolve("a.pem"));
+
+        NodeSettings settings = NodeSettings.of(
+                directory,
+                values("node.tls.key", "a.pem", "node.tls.certificate", pem.toString(), "node.tls.trust", "a.pem"));
+
+        assertThat(GrpcConfigKeys.TLS.conf(settings.parameters()).isMutualTls()).isTrue();
+        assertThat(org.apache.ratis.netty.NettyConfigKeys.DataStream.Server.tlsConf(settings.parameters())
+                        .isMutualTls())
+                .isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {"", "n1", "n1=host", "n1=host:1", "n1=host:x:2", "n1=host:0:2", "n1=host:1:65536", "=host:1:2"})
+    void aMemberThatIsNoneIsRefused(String text) {
+        assertThatThrownBy(() -> PeerText.parse(text))
+                .isInstanceOfSatisfying(
+                        CommandFailure.class,
+                        failure -> assertThat(failure.code()).isEqualTo(ExitCode.USAGE));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"a=h:1:2, a, h:1, h:2", "b=[::1]:3:4, b, [::1]:3, [::1]:4"})
+    void aMemberIsReadWhole(String text, String id, String address, String dataStreamAddress) throws Exception {
+        RaftPeer peer = PeerText.parse(text);
+
+        assertThat(peer.getId()).hasToString(id);
+        assertThat(peer.getAddress()).isEqualTo(address);
+        assertThat(peer.getDataStreamAddress()).isEqualTo(dataStreamAddress);
+    }
+
+    private static void refused(String word, Map<String, String> values) {
+        assertThatThrownBy(() -> NodeSettings.of(DIR, values))
+                .isInstanceOf(CommandFailure.class)
+                .hasMessageContaining(word);
+    }
+}
