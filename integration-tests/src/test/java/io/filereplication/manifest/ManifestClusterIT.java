@@ -42,7 +42,7 @@ class ManifestClusterIT {
     private static final Duration PATIENCE = Duration.ofSeconds(30);
     private static final long SNAPSHOT_EVERY = 20;
     /** The test fails if Ratis has not purged its log after this many entries. */
-    private static final int MOST_UNTIL_PURGED = 5_000;
+    private static final int MAX_UNTIL_PURGED = 5_000;
 
     @TempDir
     Path directory;
@@ -125,7 +125,7 @@ class ManifestClusterIT {
         }
         int registered = 0;
         while (!haveOnlyNewer(last, holders)) {
-            assertThat(registered).as("entries without a purge").isLessThan(MOST_UNTIL_PURGED);
+            assertThat(registered).as("entries without a purge").isLessThan(MAX_UNTIL_PURGED);
             registerEach(writer, prefix, registered, registered + (int) SNAPSHOT_EVERY);
             registered += (int) SNAPSHOT_EVERY;
         }

@@ -7,8 +7,13 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.util.SizeInBytes;
+import org.apache.ratis.util.TimeDuration;
+import picocli.CommandLine.TypeConversionException;
 
 /**
  * Refuses command line arguments that Java could not read.
@@ -93,6 +98,28 @@ final class Arguments {
             return Files.isDirectory(Path.of(System.getProperty("user.dir", "")));
         } catch (InvalidPathException e) {
             return false;
+        }
+    }
+
+    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds. */
+    static Duration duration(String text) {
+        try {
+            TimeDuration duration = TimeDuration.valueOf(text.strip(), TimeUnit.SECONDS);
+            if (!duration.isNegative()) {
+                return Duration.ofNanos(duration.toLong(TimeUnit.NANOSECONDS));
+            }
+        } catch (IllegalArgumentException e) {
+            // The error below says what to write.
+        }
+        throw new TypeConversionException("'" + text + "' is not a duration: write 500ms, 30s, 5m, 2h or 1d");
+    }
+
+    /** Parses a size such as {@code 20MB}, with Ratis's units. */
+    static long bytes(String text) {
+        try {
+            return SizeInBytes.valueOf(text.strip()).getSize();
+        } catch (IllegalArgumentException e) {
+            throw new TypeConversionException("'" + text + "' is not a size: write 500KB, 20MB or 1GB");
         }
     }
 }

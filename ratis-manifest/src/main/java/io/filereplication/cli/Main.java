@@ -1,6 +1,5 @@
 package io.filereplication.cli;
 
-import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.Console;
@@ -154,7 +153,7 @@ public final class Main {
         all.setCaseInsensitiveEnumValuesAllowed(true);
         // '@name' is a file name, not a file with more arguments.
         all.setExpandAtFiles(false);
-        all.registerConverter(java.time.Duration.class, Amounts::duration);
+        all.registerConverter(java.time.Duration.class, Arguments::duration);
         all.setExecutionExceptionHandler(Main::failed);
         all.setParameterExceptionHandler((e, unused) -> {
             e.getCommandLine().getErr().println(e.getMessage() + suggestion(e) + ". See --help");

@@ -1,6 +1,5 @@
 package io.filereplication.cli;
 
-import io.filereplication.node.control.Amounts;
 import picocli.CommandLine.ITypeConverter;
 
 /** Parses sizes in arguments. */
@@ -9,6 +8,6 @@ final class SizeConverter implements ITypeConverter<Long> {
 
     @Override
     public Long convert(String value) {
-        return Amounts.bytes(value);
+        return Arguments.bytes(value);
     }
 }

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
 /** A change of the files of this node's group. It keeps the bytes of its puts until the outcome is known. Not thread-safe. */
 final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
-    private static final int MOST_OPEN_FILES = 32;
+    private static final int MAX_OPEN_FILES = 32;
     private static final int LEAST_COPY_BYTES = 8 * 1024;
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
     private static final long NO_ROUND = 0;
@@ -105,7 +105,7 @@ final class LocalFileChange implements FileChange {
             FilePath path, ReadableByteChannel source, Attributes attributes, long sizeHint, SourceCheck check)
             throws IOException, StorageException {
         checkNew(path);
-        if (open.size() >= MOST_OPEN_FILES) {
+        if (open.size() >= MAX_OPEN_FILES) {
             syncOpenFiles();
         }
         try (PutFile file = node.files().beginPut(path, sizeHint)) {

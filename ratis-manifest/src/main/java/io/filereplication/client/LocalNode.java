@@ -1,7 +1,7 @@
 package io.filereplication.client;
 
 import io.filereplication.NodeId;
-import io.filereplication.fetch.Holders;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
 import io.filereplication.store.LocalFiles;
@@ -31,7 +31,7 @@ public record LocalNode(
         LocalFiles files,
         Puller puller,
         Writer writer,
-        Holders holders,
+        WriteQuorum holders,
         int copies,
         Scheduler scheduler,
         Executor application,

@@ -35,7 +35,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** Pause after the first failure. Each further one doubles it. */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
 
-    private static final int MOST_DOUBLINGS = 6;
+    private static final int MAX_DOUBLINGS = 6;
 
     private final SnapshotFiles files;
     private final Supplier<NodeLog> log;
@@ -90,7 +90,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     }
 
     private boolean isPausing() {
-        int doublings = Math.min(failed - 1, MOST_DOUBLINGS);
+        int doublings = Math.min(failed - 1, MAX_DOUBLINGS);
         return failed > 0 && time.nanoTime() - failedAt < FIRST_PAUSE.toNanos() << doublings;
     }
 

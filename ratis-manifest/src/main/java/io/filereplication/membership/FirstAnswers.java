@@ -108,15 +108,15 @@ final class FirstAnswers {
         if (!different.isEmpty()) {
             return new Decision(
                     Kind.WAIT,
-                    "waits, because " + Histories.names(different) + (different.size() == 1 ? " lists" : " list")
+                    "waits, because " + LogIdentity.names(different) + (different.size() == 1 ? " lists" : " list")
                             + " other members (node.peers)");
         }
         // The listed members can begin without silent ones, because a majority of them must vote.
         return !joins && isLate
                 ? new Decision(
                         Kind.TAKE_PART,
-                        "no answer from " + Histories.names(awaited) + ": the group goes on with the others")
-                : new Decision(Kind.WAIT, "waits for the answer of " + Histories.names(awaited));
+                        "no answer from " + LogIdentity.names(awaited) + ": the group goes on with the others")
+                : new Decision(Kind.WAIT, "waits for the answer of " + LogIdentity.names(awaited));
     }
 
     /** Returns the answer of a member that has the group, or null. */

@@ -31,7 +31,7 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Passes Raft's messages between members to the server only if {@link Histories} has nothing against their sender. Ratis 3.3.0 has
+ * Passes Raft's messages between members to the server only if {@link LogIdentity} has nothing against their sender. Ratis 3.3.0 has
  * no place for the sender's history in its messages.
  *
  * <p>Also refuses messages for another member. A node that lost its disk comes back at the same address under a new id. Ratis would take
@@ -40,13 +40,13 @@ import org.jspecify.annotations.Nullable;
  * <p>A message waits without a thread until the decision is there. The messages of a call stay in order.
  */
 public final class HistoryGuard extends ServerTransportFilter implements ServerInterceptor {
-    private static final Attributes.Key<Map<GroupMember, Histories.Sender>> SENDERS =
+    private static final Attributes.Key<Map<GroupMember, LogIdentity.Sender>> SENDERS =
             Attributes.Key.create("file-replication-senders");
 
-    private final Function<RaftGroupId, @Nullable Histories> groups;
+    private final Function<RaftGroupId, @Nullable LogIdentity> groups;
 
     /** {@code groups} returns null for a group without file replication, whose messages all pass. */
-    public HistoryGuard(Function<RaftGroupId, @Nullable Histories> groups) {
+    public HistoryGuard(Function<RaftGroupId, @Nullable LogIdentity> groups) {
         this.groups = groups;
     }
 
@@ -61,7 +61,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        Map<GroupMember, Histories.Sender> senders = call.getAttributes().get(SENDERS);
+        Map<GroupMember, LogIdentity.Sender> senders = call.getAttributes().get(SENDERS);
         boolean isOfMember = RaftServerProtocolServiceGrpc.SERVICE_NAME.equals(
                 call.getMethodDescriptor().getServiceName());
         if (senders == null || !isOfMember) {
@@ -109,11 +109,11 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     private final class Messages<Q> extends ServerCall.Listener<Q> {
         private final Answers<Q, ?> answers;
         private final ServerCall.Listener<Q> server;
-        private final Map<GroupMember, Histories.Sender> senders;
+        private final Map<GroupMember, LogIdentity.Sender> senders;
         /** Completes when the server has seen all earlier events. */
         private CompletableFuture<?> earlier = CompletableFuture.completedFuture(null);
 
-        Messages(Answers<Q, ?> answers, ServerCall.Listener<Q> server, Map<GroupMember, Histories.Sender> senders) {
+        Messages(Answers<Q, ?> answers, ServerCall.Listener<Q> server, Map<GroupMember, LogIdentity.Sender> senders) {
             this.answers = answers;
             this.server = server;
             this.senders = senders;
@@ -179,12 +179,12 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         }
     }
 
-    private CompletableFuture<Optional<String>> refusal(Object message, Map<GroupMember, Histories.Sender> senders) {
+    private CompletableFuture<Optional<String>> refusal(Object message, Map<GroupMember, LogIdentity.Sender> senders) {
         RaftRpcRequestProto request = request(message);
         RaftGroupId group = request == null
                 ? null
                 : RaftGroupId.valueOf(request.getRaftGroupId().getId());
-        Histories histories = group == null ? null : groups.apply(group);
+        LogIdentity histories = group == null ? null : groups.apply(group);
         if (request == null || group == null || histories == null) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
@@ -194,8 +194,8 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             return CompletableFuture.completedFuture(
                     Optional.of(from + " sent this to " + to + ", but " + histories.self() + " has this address now"));
         }
-        Histories.Sender sender =
-                senders.computeIfAbsent(new GroupMember(group, from), unused -> new Histories.Sender());
+        LogIdentity.Sender sender =
+                senders.computeIfAbsent(new GroupMember(group, from), unused -> new LogIdentity.Sender());
         CompletableFuture<Optional<String>> refusal =
                 histories.refusal(sender, from, address(message, request.getRequestorId()), isAdding(message));
         if (message instanceof RequestVoteRequestProto vote && !vote.hasCandidateLastEntry() && histories.hasOwn()) {

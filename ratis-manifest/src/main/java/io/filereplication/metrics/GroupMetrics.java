@@ -41,7 +41,7 @@ public final class GroupMetrics implements AutoCloseable {
     /** Age of the reading that is used for comparison. */
     static final Duration WINDOW = Duration.ofMinutes(1);
 
-    private static final int MOST_EARLIER = (int) WINDOW.dividedBy(INTERVAL) + 1;
+    private static final int MAX_EARLIER = (int) WINDOW.dividedBy(INTERVAL) + 1;
     private static final double NANOS_PER_SECOND = 1e9;
 
     private record Taken(long atNanos, Reading reading) {}
@@ -162,7 +162,7 @@ public final class GroupMetrics implements AutoCloseable {
         Taken taken = take();
         synchronized (earlier) {
             earlier.add(taken);
-            if (earlier.size() > MOST_EARLIER) {
+            if (earlier.size() > MAX_EARLIER) {
                 earlier.remove();
             }
         }

@@ -2,8 +2,8 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.membership.Admission;
 import io.filereplication.membership.FirstStart;
+import io.filereplication.membership.JoinHandler;
 import io.filereplication.membership.Joining;
 import io.filereplication.status.StatusMessages;
 import java.io.IOException;
@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The ways into the group of a {@link FileReplicationNode}. A listed voter asks the other listed members first ({@link FirstStart}). A node
- * without a list can ask to be added ({@link Joining}), and every member answers such requests ({@link Admission}). An application with its own
+ * without a list can ask to be added ({@link Joining}), and every member answers such requests ({@link JoinHandler}). An application with its own
  * server decides on its members itself, and has no entrance.
  */
 final class Entrance {
@@ -140,7 +140,7 @@ final class Entrance {
                         >= here.getRaftConf().getLogEntryIndex();
     }
 
-    private final class AdmittingGroup implements Admission.Group {
+    private final class AdmittingGroup implements JoinHandler.Group {
         @Override
         public List<RaftPeer> voters() {
             return parts.peers(RaftPeerRole.FOLLOWER);

@@ -49,7 +49,7 @@ public interface FileReplicationConfigKeys {
         /** Puts of one group that may be in progress at once. Each keeps its bytes until its outcome is known. Further puts are refused. */
         String LIMIT_KEY = PREFIX + ".limit";
 
-        int LIMIT_DEFAULT = Store.MOST_PUTS;
+        int LIMIT_DEFAULT = Store.MAX_PUTS;
 
         static int limit(RaftProperties properties, Consumer<String> log) {
             return EffectiveValue.number(properties, LIMIT_KEY, LIMIT_DEFAULT, log);

@@ -14,18 +14,18 @@ import io.filereplication.disk.LocalDisk;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.fetch.Holders;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
-import io.filereplication.membership.Admission;
 import io.filereplication.membership.FirstStart;
-import io.filereplication.membership.Histories;
+import io.filereplication.membership.JoinHandler;
+import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PullLatencies;
@@ -110,7 +110,7 @@ final class GroupParts implements AutoCloseable {
     private final @Nullable ManifestStateMachine stateMachine;
 
     private final RaftMembership members;
-    private final Histories histories;
+    private final LogIdentity histories;
     private final NodeLog log;
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
@@ -204,7 +204,7 @@ final class GroupParts implements AutoCloseable {
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> closer.add(new GroupClient(
                 self, settings.group(), peers, node.properties(), node.parameters(), writerScheduler::executeSoon));
         log = NodeLog.of(self, group, writerScheduler);
-        histories = new Histories(
+        histories = new LogIdentity(
                 self, this::history, members::allAndListed, clients::apply, writerScheduler, stateMachine == null);
         GroupClient client = clients.apply(this::ofThisHistory);
         UUID process = new UUID(random.nextLong(), random.nextLong());
@@ -235,7 +235,7 @@ final class GroupParts implements AutoCloseable {
                 credentials, manifest, local, members, puller::verifySoon, puller::hold, node.capacity(), random));
 
         ThreadScheduler holdScheduler = closer.add(new ThreadScheduler(name + "-hold", HOLD_WORKERS));
-        Holders holders = new Holders(
+        WriteQuorum holders = new WriteQuorum(
                 self,
                 members,
                 manifest,
@@ -334,7 +334,7 @@ final class GroupParts implements AutoCloseable {
                 id -> manifest.session(id) != null || histories.isOther(id) || manifest.history() == null);
         if (!absent.isEmpty()) {
             int voters = members.voters().size();
-            problems.add("The settings list " + Histories.names(absent) + ", but this group of " + voters
+            problems.add("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
                     + (voters == 1 ? " voter" : " voters")
                     + " never had such a member, and keeps no files there. Start each with --join and an empty Raft directory,"
                     + " then run 'member add', or take it off the list (node.peers)");
@@ -350,7 +350,7 @@ final class GroupParts implements AutoCloseable {
         return fetcher.hold(member, files);
     }
 
-    Histories histories() {
+    LogIdentity histories() {
         return histories;
     }
 
@@ -539,9 +539,9 @@ final class GroupParts implements AutoCloseable {
     }
 
     /** Answers nodes that ask to be added to {@code group}. Call this before the server starts. */
-    void admitTo(Admission.Group group) {
+    void admitTo(JoinHandler.Group group) {
         ThreadScheduler worker = closer.add(new ThreadScheduler(node.self() + "-" + settings.group() + "-members", 1));
-        status.admitBy(new Admission(group, worker, NodeLog.of(node.self(), group(), worker))::ask);
+        status.admitBy(new JoinHandler(group, worker, NodeLog.of(node.self(), group(), worker))::ask);
     }
 
     /** Checks that a node outside the group has the secret. Blocks. */

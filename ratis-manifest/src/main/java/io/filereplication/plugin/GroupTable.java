@@ -1,7 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
-import io.filereplication.membership.Histories;
+import io.filereplication.membership.LogIdentity;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.workaround.LeftOverGroup;
@@ -17,6 +17,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,7 +44,7 @@ final class GroupTable {
     private final Map<RaftGroupId, GroupParts> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
     /** The server outlives the plugin, at least for a moment, and must go on refusing the messages that it refused before. */
-    private final Map<RaftGroupId, Histories> lastHistories = new HashMap<>();
+    private final Map<RaftGroupId, LogIdentity> lastHistories = new HashMap<>();
 
     private @Nullable Running running;
     private @Nullable RaftServer known;
@@ -148,7 +149,7 @@ final class GroupTable {
     }
 
     /** The histories of the group's members; null for another group. */
-    synchronized @Nullable Histories histories(RaftGroupId id) {
+    synchronized @Nullable LogIdentity histories(RaftGroupId id) {
         GroupParts group = find(id);
         return group == null ? lastHistories.get(id) : group.histories();
     }
@@ -158,12 +159,12 @@ final class GroupTable {
      *
      * @throws IllegalArgumentException if somebody wants the server to serve the group
      */
-    LeftOverGroup leftOver(RaftGroupId id) {
+    StateMachine leftOver(RaftGroupId id) {
         boolean isFound = server() == null && hasRaftDirectory(id);
         if (!isFound) {
             throw new IllegalArgumentException("No files are replicated in group " + id + ": add it to the plugin");
         }
-        return new LeftOverGroup();
+        return LeftOverGroup.stateMachine();
     }
 
     /**
@@ -268,7 +269,7 @@ final class GroupTable {
         synchronized (this) {
             closed = true;
             open.forEach((id, group) -> lastHistories.put(id, group.histories()));
-            lastHistories.values().forEach(Histories::stopAsking);
+            lastHistories.values().forEach(LogIdentity::stopAsking);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());
         }

@@ -8,6 +8,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.LifeCycle;
 import org.slf4j.Logger;
@@ -18,22 +19,29 @@ import org.slf4j.LoggerFactory;
  * the group earlier and left its directory. Ratis starts every such group, and does not start at all if one of them has no
  * state machine. So this object removes the group from the server again as soon as the server runs. The directory stays.
  */
-public final class LeftOverGroup extends BaseStateMachine {
+public final class LeftOverGroup {
     private static final Logger LOG = LoggerFactory.getLogger(LeftOverGroup.class);
     private static final int POLL_MILLIS = 10;
 
-    @Override
-    public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
-        super.initialize(server, group, storage);
-        LOG.error(
-                "{}: group {} is on the disk, but was not added to the plugin, so this server does not serve it. To serve it, add "
-                        + "it before the server is built. To forget it, delete {}",
-                server.getId(),
-                group,
-                storage.getStorageDir().getRoot());
-        Thread remover = new Thread(() -> remove(server, group), server.getId() + "-" + group + "-remove");
-        remover.setDaemon(true);
-        remover.start();
+    private LeftOverGroup() {}
+
+    /** Returns a state machine that removes its group from the server. */
+    public static StateMachine stateMachine() {
+        return new BaseStateMachine() {
+            @Override
+            public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
+                super.initialize(server, group, storage);
+                LeftOverGroup.LOG.error(
+                        "{}: group {} is on the disk, but was not added to the plugin, so this server does not serve it. To serve it, add "
+                                + "it before the server is built. To forget it, delete {}",
+                        server.getId(),
+                        group,
+                        storage.getStorageDir().getRoot());
+                Thread remover = new Thread(() -> remove(server, group), server.getId() + "-" + group + "-remove");
+                remover.setDaemon(true);
+                remover.start();
+            }
+        };
     }
 
     /** Waits until the server runs, because Ratis cannot remove a group that is starting. */

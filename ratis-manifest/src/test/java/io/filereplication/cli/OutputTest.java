@@ -46,13 +46,13 @@ class OutputTest {
         assertThat(Amounts.millis(59_999)).isEqualTo("59s");
         assertThat(Amounts.millis(3_599_000)).isEqualTo("59m 59s");
         assertThat(Amounts.millis(7_260_000)).isEqualTo("2h 1m");
-        assertThat(Amounts.duration("90")).isEqualTo(Duration.ofSeconds(90));
-        assertThat(Amounts.duration("500ms")).isEqualTo(Duration.ofMillis(500));
-        assertThat(Amounts.duration("5m")).isEqualTo(Duration.ofMinutes(5));
-        assertThat(Amounts.bytes("20MB")).isEqualTo(20L << 20);
-        assertThatThrownBy(() -> Amounts.duration("soon")).isInstanceOf(TypeConversionException.class);
-        assertThatThrownBy(() -> Amounts.duration("-1s")).isInstanceOf(TypeConversionException.class);
-        assertThatThrownBy(() -> Amounts.bytes("much")).isInstanceOf(TypeConversionException.class);
+        assertThat(Arguments.duration("90")).isEqualTo(Duration.ofSeconds(90));
+        assertThat(Arguments.duration("500ms")).isEqualTo(Duration.ofMillis(500));
+        assertThat(Arguments.duration("5m")).isEqualTo(Duration.ofMinutes(5));
+        assertThat(Arguments.bytes("20MB")).isEqualTo(20L << 20);
+        assertThatThrownBy(() -> Arguments.duration("soon")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> Arguments.duration("-1s")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> Arguments.bytes("much")).isInstanceOf(TypeConversionException.class);
     }
 
     @Test

@@ -381,7 +381,7 @@ final class FileReplicationTest {
     void refusesMorePutsThanMayWaitForTheirRegistration() throws Exception {
         node.log.otherwise = Fate.LOST;
         List<CompletableFuture<FileEntry>> waiting = new ArrayList<>();
-        for (int i = 0; i < OneNodesFiles.MOST_PUTS; i++) {
+        for (int i = 0; i < OneNodesFiles.MAX_PUTS; i++) {
             waiting.add(put(FilePath.of("p" + i), BYTES));
         }
 
@@ -573,12 +573,12 @@ final class FileReplicationTest {
     @Test
     void aTreeMayHaveMoreFilesThanTheNodeAllowsPuts() throws Exception {
         node.startPulling();
-        placeTree(5 * OneNodesFiles.MOST_PUTS);
+        placeTree(5 * OneNodesFiles.MAX_PUTS);
 
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
         node.time.pass(Duration.ofSeconds(5));
 
-        assertThat(done.join()).isEqualTo(new TreeResult(5 * OneNodesFiles.MOST_PUTS, 0, 0, Map.of()));
+        assertThat(done.join()).isEqualTo(new TreeResult(5 * OneNodesFiles.MAX_PUTS, 0, 0, Map.of()));
     }
 
     private void placeTree(int files) {

@@ -16,8 +16,8 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Holders;
 import io.filereplication.fetch.PeerHealth;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
@@ -44,7 +44,7 @@ import java.util.stream.Stream;
  */
 final class OneNodesFiles {
     static final NodeId SELF = NodeId.of("n1");
-    static final int MOST_PUTS = 50;
+    static final int MAX_PUTS = 50;
     private static final AtomicLong SECONDS = new AtomicLong(1_700_000_000);
     /** Advances by one second at each call. Far ahead of the modification times in {@link MemoryDisk}. */
     private static final InstantSource CLOCK = () -> Instant.ofEpochSecond(SECONDS.getAndIncrement());
@@ -74,7 +74,7 @@ final class OneNodesFiles {
         this.storage = storage;
         this.log = log;
         StoreHost host = new StoreHost(FakeLog.GROUP, SELF, log.manifest, this::wants, this::endRound, time, CLOCK);
-        local = Store.open(storage, host, MOST_PUTS);
+        local = Store.open(storage, host, MAX_PUTS);
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));
         PullerConfig config =
                 PullerConfig.defaults().selfNodeId(SELF).filter(filter).build();
@@ -86,7 +86,7 @@ final class OneNodesFiles {
                 peers,
                 new PullerHost(writer.opened(), FileEvents.NONE, Runnable::run, time, CLOCK, new Random(1)));
         log.manifest.addListener(puller);
-        Holders holders = new Holders(
+        WriteQuorum holders = new WriteQuorum(
                 SELF,
                 () -> voters,
                 log.manifest,

@@ -45,7 +45,7 @@ class ReplicationSettingsTest {
         assertThat(settings.incoming()).isEqualTo(settings.outgoing());
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());
         assertThat(settings.writer().maxEntryBytes()).isEqualTo(WriterSettings.ENTRY_LIMIT_BYTES);
-        assertThat(settings.maxPuts()).isEqualTo(Store.MOST_PUTS);
+        assertThat(settings.maxPuts()).isEqualTo(Store.MAX_PUTS);
     }
 
     @ParameterizedTest

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
  * <p>After {@link FetchException.Kind#CHECKSUM_MISMATCH} or {@link FetchOutcome.NotStored}, do not use the item's hasher any more. It may
  * have hashed bytes that were not appended.
  */
-public final class AuthenticatedFetcher implements Fetcher, Holders.Peers, SnapshotPeers {
+public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, SnapshotPeers {
     private static final Logger LOG = LoggerFactory.getLogger(AuthenticatedFetcher.class);
 
     private final PeerTransport transport;

@@ -5,7 +5,7 @@ import java.util.random.RandomGenerator;
 
 /** Pauses that double up to a limit. With random jitter, the nodes do not retry at the same moment. Thread-safe. */
 final class Backoff {
-    private static final int MOST_DOUBLINGS = 40;
+    private static final int MAX_DOUBLINGS = 40;
 
     private final RandomGenerator random;
 
@@ -15,7 +15,7 @@ final class Backoff {
 
     /** Doubles {@code initial} {@code step} times, up to {@code ceiling}, and returns a random pause between half and all of that. */
     Duration pause(Duration initial, Duration ceiling, int step) {
-        double doubled = initial.toNanos() * Math.pow(2, Math.min(step, MOST_DOUBLINGS));
+        double doubled = initial.toNanos() * Math.pow(2, Math.min(step, MAX_DOUBLINGS));
         return jittered(Duration.ofNanos((long) Math.min(doubled, (double) ceiling.toNanos())));
     }
 

@@ -3,7 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
-import io.filereplication.pull.Changes.State;
+import io.filereplication.pull.PendingChanges.State;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
@@ -35,9 +35,9 @@ import org.slf4j.LoggerFactory;
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
     private static final int PAGE = 256;
-    private static final int MOST_STEPS = 30;
+    private static final int MAX_STEPS = 30;
     /** The largest number of paths that change in one step. A node that is further behind shows files one by one. */
-    static final int MOST_CHANGING = 65_536;
+    static final int MAX_CHANGING = 65_536;
     /** How long a node shows the old files after its start or an installed snapshot. */
     static final Duration PATIENCE = Duration.ofMinutes(1);
     /** Loading a snapshot or applying a change takes only moments, so this pause does not grow. */
@@ -137,7 +137,7 @@ final class CatchUpScan {
             return;
         }
         Duration pause = puller.backoff.pause(
-                puller.config.initialBackoff(), puller.config.maxBackoff(), Math.min(repeats++, MOST_STEPS));
+                puller.config.initialBackoff(), puller.config.maxBackoff(), Math.min(repeats++, MAX_STEPS));
         repeat = puller.scheduler.schedule(pause, () -> {
             synchronized (this) {
                 repeat = null;
@@ -351,7 +351,7 @@ final class CatchUpScan {
             }
             cursor = entry.path();
         }
-        if (difference.paths().size() > MOST_CHANGING) {
+        if (difference.paths().size() > MAX_CHANGING) {
             compared(null);
         } else if (page.isEmpty() && puller.manifest.isMidChange()) {
             // The difference may have a part of that change, which must not become a step of its own.

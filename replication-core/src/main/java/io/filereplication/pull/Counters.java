@@ -20,7 +20,7 @@ import org.slf4j.LoggerFactory;
 final class Counters {
     private static final Logger LOG = LoggerFactory.getLogger(Counters.class);
     /** The largest number of peers that are counted while the members are unknown. */
-    private static final int MOST_PEERS = 1_024;
+    private static final int MAX_PEERS = 1_024;
 
     private static final class Peer {
         final LongAdder files = new LongAdder();
@@ -84,7 +84,7 @@ final class Counters {
     }
 
     private Peer of(NodeId peer) {
-        boolean isCounted = peers.size() < MOST_PEERS || peers.containsKey(peer);
+        boolean isCounted = peers.size() < MAX_PEERS || peers.containsKey(peer);
         return isCounted ? peers.computeIfAbsent(peer, unknown -> new Peer()) : new Peer();
     }
 

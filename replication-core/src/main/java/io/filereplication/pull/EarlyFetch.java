@@ -36,7 +36,7 @@ final class EarlyFetch {
     /** The version of a file that is not registered yet. */
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
-    private static final int MOST_WITHOUT_ROOM = 1_024;
+    private static final int MAX_WITHOUT_ROOM = 1_024;
 
     private final Puller puller;
     private final LocalFiles files;
@@ -150,7 +150,7 @@ final class EarlyFetch {
         Item item = new Item(asker, file);
         fetch(asker, List.of(item));
         if (HoldAnswer.NO_ROOM.equals(item.answer)) {
-            if (withoutRoom.size() >= MOST_WITHOUT_ROOM) {
+            if (withoutRoom.size() >= MAX_WITHOUT_ROOM) {
                 withoutRoom.clear(); // most of these puts have ended
             }
             withoutRoom.add(file);

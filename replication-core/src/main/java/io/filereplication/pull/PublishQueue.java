@@ -20,7 +20,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Publishes kept files and ends their pulls. The files of a change are published in one switch, when {@link Changes} says that all are
+ * Publishes kept files and ends their pulls. The files of a change are published in one switch, when {@link PendingChanges} says that all are
  * here. Other files wait in this queue and are published in batches.
  *
  * <p>Thread-safe. One serial task publishes, and the non-private methods never block. Code under the lock of this object calls no other
@@ -34,7 +34,7 @@ final class PublishQueue {
 
     private final Puller puller;
     private final PullQueue queue;
-    private final Changes changes;
+    private final PendingChanges changes;
     private final SerialTask task;
     /** Kept files that wait for no other file, oldest first. */
     private final Set<Pull> waiting = new LinkedHashSet<>();
@@ -92,7 +92,7 @@ final class PublishQueue {
         if (changes.isComparing()) {
             return; // publishing is requested again after the comparison
         }
-        Changes.State change = changes.next();
+        PendingChanges.State change = changes.next();
         if (change != null && !publish(change)) {
             changes.refused(change);
             retrySoon();
@@ -219,7 +219,7 @@ final class PublishQueue {
     // Changes.
 
     /** Returns false if the change must be tried again. */
-    private boolean publish(Changes.State change) {
+    private boolean publish(PendingChanges.State change) {
         List<FileEntry> files = change.files();
         long begun = puller.scheduler.nanoTime();
         Changed changed;
@@ -281,7 +281,7 @@ final class PublishQueue {
 
     /** Gives up the change of a file for which several tries found no disk space. */
     void giveUpChangeOf(FileEntry entry) {
-        Changes.State change = changes.giveUp(entry.path());
+        PendingChanges.State change = changes.giveUp(entry.path());
         if (change != null) {
             puller.log.warn(
                     LOG,
@@ -292,8 +292,8 @@ final class PublishQueue {
     }
 
     /** Gives up the change after a start or an installed snapshot, if it is still unfinished. Readers have waited long enough. */
-    void giveUp(Changes.State difference) {
-        Changes.State change = changes.giveUp(difference);
+    void giveUp(PendingChanges.State difference) {
+        PendingChanges.State change = changes.giveUp(difference);
         if (change != null) {
             puller.log.info(
                     LOG,
@@ -303,7 +303,7 @@ final class PublishQueue {
         }
     }
 
-    private void publishOneByOne(Changes.State change) {
+    private void publishOneByOne(PendingChanges.State change) {
         puller.readiness.changeGivenUp();
         change.removed().forEach(puller.removals::add);
         queue.changeEnded(change.paths().keySet());

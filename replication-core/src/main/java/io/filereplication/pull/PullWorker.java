@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
     /** If a file finds no disk space more often than this, the other files of its change no longer wait for it. */
-    private static final int MOST_WITHOUT_ROOM = 3;
+    private static final int MAX_WITHOUT_ROOM = 3;
 
     private static final long AS_FAST_AS_THE_DISK = 0;
 
@@ -195,7 +195,7 @@ final class PullWorker {
             case NO_ROOM -> {
                 attempt.closePartial();
                 queue.noRoom(pull, attempt.reason());
-                if (pull.uncounted > MOST_WITHOUT_ROOM) {
+                if (pull.uncounted > MAX_WITHOUT_ROOM) {
                     puller.publishQueue.giveUpChangeOf(pull.entry);
                 }
             }

@@ -59,7 +59,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     final Backoff backoff;
 
     // The parts that a file passes, in order. The parts call each other through these fields.
-    final Changes changes;
+    final PendingChanges changes;
     final PullQueue queue;
     final PullWorker worker;
     final PublishQueue publishQueue;
@@ -93,7 +93,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         threads = new ActiveThreads(log + ": puller", scheduler);
         backoff = new Backoff(host.random());
         // The constructor of a part may read only the fields that are set above it.
-        changes = new Changes(entry -> files.isPublished(entry) || files.isKept(entry));
+        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
         queue = new PullQueue(this);
         worker = new PullWorker(this);
         publishQueue = new PublishQueue(this);
@@ -189,7 +189,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 return false;
             }
         }
-        Changes.State change = new Changes.State();
+        PendingChanges.State change = new PendingChanges.State();
         deletes.forEach(file -> change.delete(file.path()));
         for (FileEntry put : puts) {
             if (wants(put)) {
@@ -199,11 +199,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 change.delete(put.path());
             }
         }
-        if (changes.size() > CatchUpScan.MOST_CHANGING) {
+        if (changes.size() > CatchUpScan.MAX_CHANGING) {
             log.warn(
                     LOG,
                     "this node is more than {} paths behind: readers may see part of a change until it has caught up",
-                    CatchUpScan.MOST_CHANGING);
+                    CatchUpScan.MAX_CHANGING);
             replaced();
             return false;
         }

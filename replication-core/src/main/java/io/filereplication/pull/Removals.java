@@ -22,7 +22,7 @@ import org.slf4j.LoggerFactory;
 final class Removals {
     private static final Logger LOG = LoggerFactory.getLogger(Removals.class);
     /** The largest number of waiting paths. The next scan finds the rest. */
-    static final int MOST_WAITING = 65_536;
+    static final int MAX_WAITING = 65_536;
 
     private static final int AT_A_TIME = 1_000;
     private static final Duration UNSETTLED_PAUSE = Duration.ofSeconds(1);
@@ -44,7 +44,7 @@ final class Removals {
             if (closed) {
                 return;
             }
-            isFull = waiting.size() >= MOST_WAITING && !waiting.contains(path);
+            isFull = waiting.size() >= MAX_WAITING && !waiting.contains(path);
             if (!isFull) {
                 waiting.add(path);
             }

@@ -9,7 +9,7 @@
  *                     waits        fetches       publishes
  * </pre>
  *
- * <p>{@code Changes} says which files appear together. {@code CatchUpScan} compares the manifest with the disk. {@code Removals} and
+ * <p>{@code PendingChanges} says which files appear together. {@code CatchUpScan} compares the manifest with the disk. {@code Removals} and
  * {@code Scrub} work in the background. {@code Readiness} says whether this node has caught up. {@code EarlyFetch} makes this node a holder.
  *
  * <p><b>Threads:</b> the apply thread, the timer and callbacks only change memory and request work. All I/O runs in tasks of the
@@ -17,7 +17,7 @@
  * callback of the application.
  *
  * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan finds again all that was dropped from memory. The
- * manifest is checked again before a single file is published or removed. For paths that change together, {@code Changes} decides.
+ * manifest is checked again before a single file is published or removed. For paths that change together, {@code PendingChanges} decides.
  */
 @NullMarked
 package io.filereplication.pull;

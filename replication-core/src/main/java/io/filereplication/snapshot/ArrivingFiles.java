@@ -9,7 +9,7 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.snapshot.ContentFiles.Pin;
 import java.nio.ByteBuffer;
@@ -24,7 +24,7 @@ final class ArrivingFiles {
     private static final Pattern NAME = Pattern.compile("[0-9a-f]{64}");
 
     private final Disk disk;
-    private final Room room;
+    private final SpaceReservations room;
     private final Writeback writeback;
     private final ContentFiles whole;
 
@@ -33,9 +33,9 @@ final class ArrivingFiles {
     /** Contents whose partial file is open. */
     private final Set<Sha256> open = new HashSet<>();
     /** Space for the files that will be received. */
-    private Room.Reservation reserved;
+    private SpaceReservations.Reservation reserved;
 
-    ArrivingFiles(Disk disk, Room room, Writeback writeback, ContentFiles whole) throws StorageException {
+    ArrivingFiles(Disk disk, SpaceReservations room, Writeback writeback, ContentFiles whole) throws StorageException {
         this.disk = disk;
         this.room = room;
         this.writeback = writeback;
@@ -60,7 +60,7 @@ final class ArrivingFiles {
         if (!mustFit && bytes > 0 && room.missing(bytes) > 0) {
             return false;
         }
-        Room.Reservation all = room.reserve(Math.max(0, bytes));
+        SpaceReservations.Reservation all = room.reserve(Math.max(0, bytes));
         synchronized (this) {
             reserved = all;
         }
@@ -130,7 +130,7 @@ final class ArrivingFiles {
         private final FileEntry entry;
         private final String name;
         private final Disk.Writer out;
-        private final Room.Reservation space;
+        private final SpaceReservations.Reservation space;
         private boolean isAdded;
         private boolean isOpen = true;
 

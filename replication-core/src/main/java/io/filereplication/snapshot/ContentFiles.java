@@ -12,7 +12,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.FileSource;
@@ -54,7 +54,7 @@ final class ContentFiles {
     private static final int COPY_BYTES = 1 << 20;
 
     private final Disk disk;
-    private final Room room;
+    private final SpaceReservations room;
     private final Writeback writeback;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -78,7 +78,13 @@ final class ContentFiles {
 
     private long nextLink;
 
-    ContentFiles(Disk disk, Room room, Writeback writeback, Scheduler scheduler, InstantSource clock, NodeLog log) {
+    ContentFiles(
+            Disk disk,
+            SpaceReservations room,
+            Writeback writeback,
+            Scheduler scheduler,
+            InstantSource clock,
+            NodeLog log) {
         this.disk = disk;
         this.room = room;
         this.writeback = writeback;
@@ -389,7 +395,7 @@ final class ContentFiles {
     /** Copies a file on a file system without hard links. */
     private void copy(String name, String other, FileStamp expected) throws StorageException {
         try (Disk.Reader in = disk.read(name);
-                Room.Reservation space = room.reserve(expected.sizeBytes());
+                SpaceReservations.Reservation space = room.reserve(expected.sizeBytes());
                 Disk.Writer out = writeback.write(other)) {
             out.truncate(0);
             ByteBuffer buffer = ByteBuffer.allocate((int) Math.max(1, Math.min(COPY_BYTES, expected.sizeBytes())));

@@ -58,13 +58,13 @@ public final class SnapshotDownload {
     private static final Duration STUCK = Duration.ofHours(1);
 
     /** Number of offers whose lists are compared. */
-    private static final int MOST_COMPARED = 8;
+    private static final int MAX_COMPARED = 8;
 
     private static final double CLEARLY_FEWER = 0.9;
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(500);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(10);
-    private static final int MOST_DOUBLINGS = 10;
+    private static final int MAX_DOUBLINGS = 10;
 
     private final SnapshotStore store;
     private final Fetcher fetcher;
@@ -432,7 +432,7 @@ public final class SnapshotDownload {
         SnapshotOffer best = useful.isEmpty() ? null : useful.get(0);
         if (useful.size() > 1 && store.hasSnapshots()) {
             long fewest = Long.MAX_VALUE;
-            for (SnapshotOffer offer : useful.subList(0, Math.min(MOST_COMPARED, useful.size()))) {
+            for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
                 long missing = new Attempt(offer, store, fetcher, questions, scheduler, log).missingBytes();
                 if (missing < fewest * CLEARLY_FEWER) {
                     fewest = missing;
@@ -515,7 +515,7 @@ public final class SnapshotDownload {
         Duration length;
         synchronized (this) {
             problem = why;
-            Duration doubled = FIRST_PAUSE.multipliedBy(1L << Math.min(failures++, MOST_DOUBLINGS));
+            Duration doubled = FIRST_PAUSE.multipliedBy(1L << Math.min(failures++, MAX_DOUBLINGS));
             length = doubled.compareTo(LONGEST_PAUSE) < 0 ? doubled : LONGEST_PAUSE;
             if (mustAbandon || (attempt != null && attempt.isCancelled())) {
                 length = Duration.ZERO;

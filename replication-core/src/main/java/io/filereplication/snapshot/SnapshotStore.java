@@ -14,7 +14,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.ContentFiles.Content;
@@ -135,7 +135,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
         disk.sync(Names.OWN);
         disk.sync("");
-        Room room = new Room(disk);
+        SpaceReservations room = new SpaceReservations(disk);
         Writeback writeback = new Writeback(disk, scheduler);
         this.files = new ContentFiles(disk, room, writeback, scheduler, clock, log);
         this.arrivals = new ArrivingFiles(disk, room, writeback, files);

@@ -75,7 +75,7 @@ final class Journal implements AutoCloseable {
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES + 2 * Long.BYTES + Integer.BYTES;
     private static final int CRC_AT = HEADER_BYTES - Integer.BYTES;
     private static final int FRAME_BYTES = 2 * Integer.BYTES;
-    private static final int MOST_RECORD_BYTES = 256 << 20;
+    private static final int MAX_RECORD_BYTES = 256 << 20;
     private static final int READ_BYTES = 64 << 10;
     /** Maximum number of files per record in a beginning. */
     private static final int FILES_AT_A_TIME = 1_000;
@@ -268,7 +268,7 @@ final class Journal implements AutoCloseable {
                 return whole;
             }
             int length = window.getInt(window.position());
-            if (length <= 0 || length > MOST_RECORD_BYTES) {
+            if (length <= 0 || length > MAX_RECORD_BYTES) {
                 return whole;
             }
             window = window(in, window, FRAME_BYTES + length);

@@ -15,7 +15,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Placed;
@@ -105,7 +105,7 @@ final class Puts {
         private final FilePath path;
         private final String name = PUT + nextPut.incrementAndGet();
         private final PrefixHasher hasher = new PrefixHasher();
-        private final Room.Reservation reserved;
+        private final SpaceReservations.Reservation reserved;
         private final Disk.Writer out;
         private boolean ended;
 

@@ -9,7 +9,7 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
@@ -108,7 +108,7 @@ final class Receiver {
 
         private @Nullable PrefixDigests wholeDigests;
         private Disk.@Nullable Writer out;
-        private Room.@Nullable Reservation reserved;
+        private SpaceReservations.@Nullable Reservation reserved;
         private boolean isOpen;
 
         ReceivedFile(FileEntry entry, String name) {
@@ -130,7 +130,7 @@ final class Receiver {
             }
             if (whole == null) {
                 // Reserve first, so that a refused file leaves no trace.
-                Room.Reservation room = parts.reserve(missingBytes());
+                SpaceReservations.Reservation room = parts.reserve(missingBytes());
                 try {
                     out = parts.writeback().write(Names.inPartial(name));
                     if (out.length() > entry.sizeBytes()) {

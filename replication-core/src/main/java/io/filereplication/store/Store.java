@@ -51,10 +51,10 @@ import org.slf4j.LoggerFactory;
  */
 public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
-    public static final int MOST_PUTS = 16_384;
+    public static final int MAX_PUTS = 16_384;
 
     /** A log line names at most this many files. */
-    private static final int MOST_NAMED = 10;
+    private static final int MAX_NAMED = 10;
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
@@ -166,7 +166,7 @@ public final class Store implements LocalFiles {
                     LOG,
                     "ignores files in its own directories that it did not make ({} in all); delete or move them: {}",
                     foreign.size(),
-                    foreign.stream().limit(MOST_NAMED).collect(Collectors.joining(", ")));
+                    foreign.stream().limit(MAX_NAMED).collect(Collectors.joining(", ")));
         }
     }
 

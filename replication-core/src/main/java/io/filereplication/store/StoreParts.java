@@ -5,7 +5,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileHasher;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import java.util.concurrent.locks.Lock;
@@ -18,7 +18,7 @@ record StoreParts(
         KeptFiles kept,
         DigestStore digests,
         Collector collector,
-        Room room,
+        SpaceReservations room,
         Writeback writeback,
         ForeignFiles foreign,
         FileHasher hasher,
@@ -36,7 +36,7 @@ record StoreParts(
                 kept,
                 digests,
                 new Collector(disk, journal, kept, digests, host, log, heapBytes),
-                new Room(disk),
+                new SpaceReservations(disk),
                 new Writeback(disk, host.scheduler()),
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
@@ -53,7 +53,7 @@ record StoreParts(
     }
 
     /** Reserves disk space for a file. Deletes kept files if there is not enough. */
-    Room.Reservation reserve(long bytes) throws StorageException {
+    SpaceReservations.Reservation reserve(long bytes) throws StorageException {
         try {
             return room.reserve(bytes);
         } catch (StorageException e) {

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 /** Contract of {@link Disk}. The real disk and the fake of the other tests must both pass these tests. */
 abstract class DiskContract {
-    private static final int MOST_WRITES = 100_000;
+    private static final int MAX_WRITES = 100_000;
 
     /** Returns an empty disk. */
     abstract Disk disk() throws Exception;
@@ -121,7 +121,7 @@ abstract class DiskContract {
             Disk.Seen before = Objects.requireNonNull(disk.look("a"));
             Disk.Seen after = before;
             // The clock of a file system can stand still for some milliseconds.
-            for (int i = 0; i < MOST_WRITES && after.equals(before); i++) {
+            for (int i = 0; i < MAX_WRITES && after.equals(before); i++) {
                 write(disk, "a", "two");
                 after = Objects.requireNonNull(disk.look("a"));
             }

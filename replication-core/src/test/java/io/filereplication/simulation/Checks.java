@@ -34,7 +34,7 @@ final class Checks {
     static final String LEFT_OVER = "left over";
 
     private static final String FOREIGN = "foreign-";
-    private static final int MOST_VIOLATIONS = 20;
+    private static final int MAX_VIOLATIONS = 20;
     /** Longer than any disk or machine takes to let a worker go on. */
     private static final long LONGEST_NEGLECT_NANOS = 10_000_000_000L;
 
@@ -93,7 +93,7 @@ final class Checks {
     void violated(SimulatedNode node, String what) {
         String line = String.format("%s at %.6f s: %s", node, world.kernel().now() / 1e9, what);
         world.kernel().trace().comment("VIOLATION " + line);
-        if (violations.size() < MOST_VIOLATIONS && told.add(node + what)) {
+        if (violations.size() < MAX_VIOLATIONS && told.add(node + what)) {
             violations.add(line);
             if (wanted.isFoundIn(line)) {
                 world.kernel().endAll();

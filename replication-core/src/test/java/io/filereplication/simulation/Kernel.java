@@ -21,11 +21,11 @@ final class Kernel {
     /** A simulation that makes no step for so long is stuck in a lock. */
     private static final long STUCK_SECONDS = 30;
     /** Told so often that its process has ended, a task must be in an endless loop. */
-    private static final int MOST_ENDS_TOLD = 10_000;
+    private static final int MAX_ENDS_TOLD = 10_000;
 
-    private static final int MOST_ESCAPED = 20;
+    private static final int MAX_ESCAPED = 20;
     /** Steps without virtual time moving on: somebody is busy for ever. */
-    private static final long MOST_STEPS_AT_ONE_TIME = 2_000_000;
+    private static final long MAX_STEPS_AT_ONE_TIME = 2_000_000;
 
     /** Something that is due at a time. */
     static final class Alarm implements Comparable<Alarm> {
@@ -210,7 +210,7 @@ final class Kernel {
     private void count() {
         long made = steps + 1;
         steps = made; // only whoever has the baton writes it; the thread that watches over us reads it
-        if (++stepsAtThisTime > MOST_STEPS_AT_ONE_TIME && !over) {
+        if (++stepsAtThisTime > MAX_STEPS_AT_ONE_TIME && !over) {
             giveUp("Time stands still: " + current + " and others are busy for ever");
         }
     }
@@ -346,7 +346,7 @@ final class Kernel {
 
     private void refuseIfEnded(Task task) {
         if (task.process.hasEnded()) {
-            if (++task.toldItsEnd > MOST_ENDS_TOLD) {
+            if (++task.toldItsEnd > MAX_ENDS_TOLD) {
                 throw new AssertionError(task + " does not end with its process");
             }
             throw new ProcessEndedError(task.process.toString());
@@ -402,7 +402,7 @@ final class Kernel {
 
     /** Something ended a task or a part of it. What happens in a process that is ending does not matter. */
     void escaped(Task task, Throwable e) {
-        if (!task.process.hasEnded() && escaped.size() < MOST_ESCAPED) {
+        if (!task.process.hasEnded() && escaped.size() < MAX_ESCAPED) {
             escaped.add(e);
         }
     }

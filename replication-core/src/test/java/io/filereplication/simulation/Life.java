@@ -13,10 +13,10 @@ import io.filereplication.StorageException;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Holders;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.PeerTransport;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
@@ -95,7 +95,7 @@ final class Life {
     private @Nullable FileServer server;
     private @Nullable Puller puller;
     private @Nullable Fetcher fetcher;
-    private @Nullable Holders holders;
+    private @Nullable WriteQuorum holders;
     private @Nullable PullProbe probe;
 
     Life(SimulatedNode node) {
@@ -152,7 +152,7 @@ final class Life {
         while (opened == null) {
             locks = scheduler.locks().size();
             try {
-                opened = Store.open(new SimulatedDisk(node), host, Store.MOST_PUTS);
+                opened = Store.open(new SimulatedDisk(node), host, Store.MAX_PUTS);
             } catch (StorageException e) {
                 kernel.note("boot failed", 0);
                 kernel.trace().comment(String.valueOf(e.getMessage()));
@@ -244,7 +244,7 @@ final class Life {
                 random.split());
         WatchedFetcher watched = new WatchedFetcher(this, world.variant().fetcher(real, node));
         fetcher = watched;
-        holders = new Holders(
+        holders = new WriteQuorum(
                 node.id(),
                 members,
                 manifest,
@@ -518,7 +518,7 @@ final class Life {
 
     /** Has a majority of the members hold the files. Returns the round in which they do, or -1. Blocks. */
     private long hold(List<PendingFile> toHold) {
-        Holders asked = holders;
+        WriteQuorum asked = holders;
         if (asked == null || !world.variant().asksHolders()) {
             return manifest.round();
         }

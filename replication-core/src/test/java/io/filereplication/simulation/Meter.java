@@ -13,7 +13,7 @@ final class Meter {
     private static final double SAVED_SECONDS = 0.1;
 
     /** As many at a time break off before they have paid for what they took; what is charged afterwards is paid. */
-    private static final int MOST_UNPAID = 2;
+    private static final int MAX_UNPAID = 2;
 
     private final Kernel kernel;
 
@@ -57,7 +57,7 @@ final class Meter {
         taken.merge(new Chunk(version, position / PrefixDigests.CHUNK_BYTES), bytes, Integer::sum);
         long owed = taken.values().stream()
                 .sorted(Comparator.reverseOrder())
-                .limit(workers + 1L + Math.min(unpaid, MOST_UNPAID))
+                .limit(workers + 1L + Math.min(unpaid, MAX_UNPAID))
                 .mapToLong(Integer::longValue)
                 .sum();
         long paid = taken.values().stream().mapToLong(Integer::longValue).sum() - owed;

@@ -16,7 +16,7 @@ import java.util.TreeMap;
 /** The wires between the nodes: requests that arrive or do not, and exchanges that carry answers back. */
 final class Network {
     private static final long LEAST_LATENCY = 100_000;
-    private static final long MOST_LATENCY = 3_000_000;
+    private static final long MAX_LATENCY = 3_000_000;
 
     private final Kernel kernel;
     private final Faults faults;
@@ -51,7 +51,7 @@ final class Network {
     }
 
     long latency() {
-        return faults.between(LEAST_LATENCY, MOST_LATENCY);
+        return faults.between(LEAST_LATENCY, MAX_LATENCY);
     }
 
     /** The way out of one life of {@code node}. */

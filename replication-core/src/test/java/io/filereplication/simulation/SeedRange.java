@@ -8,7 +8,7 @@ import java.util.regex.Pattern;
 
 /** Runs the seeds of a range, several kernels at once that share nothing. */
 final class SeedRange {
-    private static final int MOST_REPORTED = 10;
+    private static final int MAX_REPORTED = 10;
 
     /**
      * What came of a range.
@@ -94,7 +94,7 @@ final class SeedRange {
         boolean counts = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
         if (counts) {
             violating++;
-            if (reports.size() < MOST_REPORTED) {
+            if (reports.size() < MAX_REPORTED) {
                 reports.add(report(outcome));
             }
         }

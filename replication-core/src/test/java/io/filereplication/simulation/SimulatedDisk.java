@@ -20,8 +20,8 @@ final class SimulatedDisk implements Disk {
     private static final String PARTIAL = OWN + "/partial/";
     private static final String JOURNAL = OWN + "/journal-";
     private static final String KEPT = OWN + "/kept/";
-    private static final long MOST_USUAL = 2_000_000;
-    private static final long MOST_SLOW = 8_000_000_000L;
+    private static final long MAX_USUAL = 2_000_000;
+    private static final long MAX_SLOW = 8_000_000_000L;
 
     private final Kernel kernel;
     private final Faults faults;
@@ -91,9 +91,9 @@ final class SimulatedDisk implements Disk {
     private void takeTime() {
         if (faults.happens(FaultKind.SLOW_STORAGE)) {
             faults.felt(FaultKind.SLOW_STORAGE, node);
-            lose(faults.between(MOST_USUAL, MOST_SLOW));
+            lose(faults.between(MAX_USUAL, MAX_SLOW));
         } else if (faults.below(4) == 0) {
-            lose(faults.between(1, MOST_USUAL));
+            lose(faults.between(1, MAX_USUAL));
         }
     }
 
@@ -265,7 +265,7 @@ final class SimulatedDisk implements Disk {
         @Override
         public int read(ByteBuffer target, long position) throws StorageException {
             if (node.isSlowToVerify() && faults.below(2) == 0) {
-                lose(faults.between(1, MOST_SLOW / 2));
+                lose(faults.between(1, MAX_SLOW / 2));
             }
             return SimulatedDisk.this.read("read", name, () -> handle.read(target, position));
         }

@@ -9,7 +9,7 @@ import java.util.SplittableRandom;
 /** One seed, from an empty cluster over the disturbance to rest. */
 final class Simulation {
     private static final int LEAST_ACTIONS = 40;
-    private static final int MOST_ACTIONS = 80;
+    private static final int MAX_ACTIONS = 80;
     private static final long PATIENCE_SECONDS = 600;
     /** Enough for a healthy cluster, and half as long to simulate. */
     private static final long PATIENCE_FOR_KNOWN_BUGS_SECONDS = 300;
@@ -41,7 +41,7 @@ final class Simulation {
         int[] switching = {20, 100, 300, 700};
         int switchPermille = switching[random.nextInt(switching.length)];
         int nodes = random.nextInt(4) == 0 ? 4 : 3;
-        int actions = LEAST_ACTIONS + random.nextInt(MOST_ACTIONS - LEAST_ACTIONS);
+        int actions = LEAST_ACTIONS + random.nextInt(MAX_ACTIONS - LEAST_ACTIONS);
         Kernel kernel = new Kernel(random.nextLong(), switchPermille, pool, trace);
         World world = new World(kernel, random.nextLong(), nodes, variant, wanted);
         long patience = wanted.complaint() == null ? PATIENCE_SECONDS : PATIENCE_FOR_KNOWN_BUGS_SECONDS;

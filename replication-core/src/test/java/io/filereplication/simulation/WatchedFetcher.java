@@ -9,7 +9,7 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Holders;
+import io.filereplication.fetch.WriteQuorum;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -101,7 +101,7 @@ final class WatchedFetcher implements Fetcher {
     }
 
     /** {@code peers}, with an eye on those that cannot be reached. */
-    Holders.Peers watchingPeers(Holders.Peers peers) {
+    WriteQuorum.Peers watchingPeers(WriteQuorum.Peers peers) {
         return (member, files) -> {
             try {
                 return peers.hold(member, files);

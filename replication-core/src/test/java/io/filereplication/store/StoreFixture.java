@@ -59,7 +59,7 @@ public final class StoreFixture {
                 },
                 scheduler,
                 () -> now);
-        return Store.open(disk, host, Store.MOST_PUTS, heapBytes);
+        return Store.open(disk, host, Store.MAX_PUTS, heapBytes);
     }
 
     /** Opens a store and its writer session. */

@@ -26,7 +26,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.Room;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
@@ -797,7 +797,7 @@ final class StoreTest {
             remove(path);
             fixture.now = fixture.now.plusSeconds(1);
         }
-        long reserve = disk.space().totalBytes() / Room.RESERVE_PART;
+        long reserve = disk.space().totalBytes() / SpaceReservations.RESERVE_PART;
         byte[] content = bytes((int) (disk.space().freeBytes() - reserve) + 1_000, 9);
         FileEntry next = entry("next", content, 20);
         fixture.manifest.register(next);

@@ -57,7 +57,7 @@ public final class WatchedStore implements AutoCloseable {
         this.disk = disk;
         this.manifest = manifest;
         StoreHost host = new StoreHost(GROUP, NodeId.of("self"), manifest, wanted, this::endRound, scheduler, clock);
-        this.store = possible(() -> Store.open(disk, host, Store.MOST_PUTS));
+        this.store = possible(() -> Store.open(disk, host, Store.MAX_PUTS));
         this.files = (LocalFiles) Proxy.newProxyInstance(
                 LocalFiles.class.getClassLoader(), new Class<?>[] {LocalFiles.class}, this::call);
     }

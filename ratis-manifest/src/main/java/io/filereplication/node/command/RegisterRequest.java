@@ -22,7 +22,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 /** Registers files that already lie below the storage root. */
 final class RegisterRequest {
     /** Maximum number of links and other objects to name. */
-    private static final int MOST_NAMED = 100;
+    private static final int MAX_NAMED = 100;
 
     private final FileReplicationNode node;
 
@@ -45,7 +45,7 @@ final class RegisterRequest {
         AtomicLong misnamed = new AtomicLong();
         node.group().unregistrable(request.getPrefix(), object -> {
             misnamed.addAndGet(object.isFile() ? 1 : 0);
-            if (others.size() < MOST_NAMED) {
+            if (others.size() < MAX_NAMED) {
                 others.add(object);
             }
         });

@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
  * Keeps a part of the disk free. Space is reserved before a file is written, and reserved bytes count as used. Thread-safe. The
  * disk's free space is read outside the lock.
  */
-public final class Room {
+public final class SpaceReservations {
     /** Maximum number of bytes that stay free. */
     static final long RESERVE_BYTES = 1L << 30;
     /** Maximum fraction (1/20) of the disk that stays free. The smaller of the two limits applies. */
@@ -22,7 +22,7 @@ public final class Room {
     /** Reserved bytes in the pool that no file uses yet. Part of {@link #outstanding}. */
     private long pooled;
 
-    public Room(Disk disk) {
+    public SpaceReservations(Disk disk) {
         this.disk = disk;
     }
 

@@ -34,15 +34,15 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for bulk work,
  * such as a tree, so that a single put does not wait behind thousands of files.
  */
-public final class Holders {
-    private static final Logger LOG = LoggerFactory.getLogger(Holders.class);
+public final class WriteQuorum {
+    private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int REQUESTS_PER_QUEUE = 2;
     /** Leaves a request to each queue, and one of the member's four permits to other groups. */
     private static final int REQUESTS_PER_MEMBER = 3;
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
-    private static final int MOST_DOUBLINGS = 7;
+    private static final int MAX_DOUBLINGS = 7;
     /** If a voter makes no progress for this long, another voter is asked too. */
     private static final Duration SLOW = Duration.ofSeconds(3);
     /** When a member's queue reaches this length, finished questions are removed. Otherwise the queue of an unreachable member could grow forever. */
@@ -72,7 +72,7 @@ public final class Holders {
      * @param scheduler its workers wait for the members' answers, up to three workers for each member
      * @param patience a member that makes no progress for this long no longer counts as a possible holder
      */
-    public Holders(
+    public WriteQuorum(
             NodeId self,
             Membership membership,
             ManifestView manifest,
@@ -356,7 +356,7 @@ public final class Holders {
     private void failed(Question question, String why) {
         synchronized (this) {
             question.isBusy = false;
-            question.tries = MOST_DOUBLINGS;
+            question.tries = MAX_DOUBLINGS;
             again(question, why);
             replace(question);
         }
@@ -365,7 +365,7 @@ public final class Holders {
 
     private void again(Question question, String why) {
         question.wanted.call.reasons.put(question.member.id, why);
-        Duration pause = FIRST_PAUSE.multipliedBy(1L << Math.min(MOST_DOUBLINGS, question.tries++));
+        Duration pause = FIRST_PAUSE.multipliedBy(1L << Math.min(MAX_DOUBLINGS, question.tries++));
         scheduler.schedule(pause.compareTo(LONGEST_PAUSE) < 0 ? pause : LONGEST_PAUSE, () -> {
             synchronized (this) {
                 if (!question.wanted.isOver()) {

@@ -23,21 +23,21 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /** Whose votes and log entries a node takes. The test answers for the sender. */
-final class HistoriesTest {
+final class LogIdentityTest {
     private static final UUID OURS = new UUID(1, 1);
     private static final UUID THEIRS = new UUID(2, 2);
     private static final NodeId OTHER = NodeId.of("n2");
 
     private final ManualScheduler time = new ManualScheduler();
     private final Deque<CompletableFuture<ByteString>> questions = new ArrayDeque<>();
-    private final Histories.Sender connection = new Histories.Sender();
+    private final LogIdentity.Sender connection = new LogIdentity.Sender();
     private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
     private @Nullable UUID own = OURS;
     private @Nullable Supplier<Collection<RaftPeer>> asked;
-    private final Histories histories = histories(false);
+    private final LogIdentity histories = histories(false);
 
-    private Histories histories(boolean isOfApplication) {
-        return new Histories(
+    private LogIdentity histories(boolean isOfApplication) {
+        return new LogIdentity(
                 NodeId.of("n1"),
                 () -> own,
                 () -> members,
@@ -115,7 +115,7 @@ final class HistoriesTest {
         histories.stopAsking();
 
         assertThat(message().join()).isPresent();
-        assertThat(histories.refusal(new Histories.Sender(), NodeId.of("n3"), peer("n3"), false))
+        assertThat(histories.refusal(new LogIdentity.Sender(), NodeId.of("n3"), peer("n3"), false))
                 .isCompletedWithValue(Optional.empty());
         assertThat(questions).isEmpty();
     }
@@ -180,7 +180,7 @@ final class HistoriesTest {
         assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
 
         CompletableFuture<Optional<String>> ofApplication =
-                histories.refusal(new Histories.Sender(), OTHER, null, false);
+                histories.refusal(new LogIdentity.Sender(), OTHER, null, false);
         questions.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
@@ -189,7 +189,8 @@ final class HistoriesTest {
     @Test
     void aMemberWhoseApplicationAnswersSomethingElseIsWelcome() {
         for (ByteString answer : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
-            CompletableFuture<Optional<String>> message = histories.refusal(new Histories.Sender(), OTHER, null, false);
+            CompletableFuture<Optional<String>> message =
+                    histories.refusal(new LogIdentity.Sender(), OTHER, null, false);
             questions.remove().complete(answer);
 
             assertThat(message).isCompletedWithValue(Optional.empty());
@@ -203,7 +204,7 @@ final class HistoriesTest {
         assertThat(ofManifest.join()).isPresent();
 
         CompletableFuture<Optional<String>> ofApplication =
-                histories(true).refusal(new Histories.Sender(), OTHER, null, false);
+                histories(true).refusal(new LogIdentity.Sender(), OTHER, null, false);
         questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }

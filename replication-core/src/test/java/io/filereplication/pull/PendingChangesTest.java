@@ -8,7 +8,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.Sha256;
-import io.filereplication.pull.Changes.State;
+import io.filereplication.pull.PendingChanges.State;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
  * A reader sums rows between any two switches and must find each row exactly once. Meanwhile compactions overlap, paths are rewritten,
  * bytes are lost, the node restarts, and its filter excludes paths.
  */
-class ChangesTest {
+class PendingChangesTest {
     private static final int HISTORIES = Integer.getInteger("changes.histories", 5_000);
     private static final int STEPS = 14;
     private static final FilePath LATEST = FilePath.of("latest");
@@ -43,7 +43,7 @@ class ChangesTest {
     @Test
     void outputThatIsCompactedBeforeItArrivesIsNeverSeen() {
         Set<FileEntry> here = new HashSet<>();
-        Changes changes = new Changes(here::contains);
+        PendingChanges changes = new PendingChanges(here::contains);
         FileEntry c = file("c", "rows of a and b", 1);
         FileEntry d = file("d", "rows of c", 2);
         changes.changed(
@@ -65,7 +65,7 @@ class ChangesTest {
     @Test
     void changesThatWaitAreOneStepHoweverManyTheyAre() {
         Set<FileEntry> here = new HashSet<>();
-        Changes changes = new Changes(here::contains);
+        PendingChanges changes = new PendingChanges(here::contains);
         State first = new State().put(file("slow", "rows", 1)).put(file("latest", "1", 1));
         changes.changed(first);
         FileEntry latest = file("latest", "1", 1);
@@ -92,7 +92,7 @@ class ChangesTest {
     @Test
     void aPathMovesAlthoughUnfinishedChangesAreConnectedWithItAllTheTime() {
         Set<FileEntry> here = new HashSet<>();
-        Changes changes = new Changes(here::contains);
+        PendingChanges changes = new PendingChanges(here::contains);
         int late = 3;
         int shown = late;
         for (int i = late; i <= 100; i++) {
@@ -114,7 +114,7 @@ class ChangesTest {
 
     @Test
     void aRefusedChangeWaitsWithoutTheOthers() {
-        Changes changes = new Changes(file -> true);
+        PendingChanges changes = new PendingChanges(file -> true);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.changed(refused);
         assertThat(changes.next()).isSameAs(refused);
@@ -138,7 +138,7 @@ class ChangesTest {
     @Test
     void aChangeDoesNotWaitForARefusedOneThatALaterChangeConnectsWithIt() {
         Set<FileEntry> here = new HashSet<>();
-        Changes changes = new Changes(here::contains);
+        PendingChanges changes = new PendingChanges(here::contains);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         here.addAll(refused.files());
         changes.changed(refused);
@@ -156,7 +156,7 @@ class ChangesTest {
     /** Something blocks a file that this node has missed. Meanwhile, an independent change begins and is connected with it. */
     @Test
     void missedChangesCanBeGivenUpUntilTheyAreFinished() {
-        Changes changes = new Changes(file -> true);
+        PendingChanges changes = new PendingChanges(file -> true);
         changes.compare();
         State missed = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.compared(changes.comparison(), missed);
@@ -177,7 +177,7 @@ class ChangesTest {
     /** A second snapshot is installed while the files are still compared with the first one. */
     @Test
     void aComparisonWithAnOlderManifestIsOfNoUse() {
-        Changes changes = new Changes(file -> true);
+        PendingChanges changes = new PendingChanges(file -> true);
         changes.compare();
         long older = changes.comparison();
         changes.compare();
@@ -235,7 +235,7 @@ class ChangesTest {
         final Set<FileEntry> here = new HashSet<>();
         final Set<FileEntry> gone = new HashSet<>();
         final Map<FilePath, FileEntry> fetching = new TreeMap<>();
-        final Changes changes = new Changes(here::contains);
+        final PendingChanges changes = new PendingChanges(here::contains);
         /** Paths that the filter of this node excludes. They still connect changes. */
         final Set<FilePath> unwanted;
 

@@ -50,7 +50,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Thread-safe. All methods are short and work in memory, because the apply thread calls them.
  */
-final class Changes {
+final class PendingChanges {
     /** A new state for some paths: each path gets a file or loses its file. */
     static final class State {
         private final Map<FilePath, Optional<FileEntry>> paths = new LinkedHashMap<>();
@@ -174,7 +174,7 @@ final class Changes {
     private @Nullable State missed;
 
     /** {@code isHere} returns true if all bytes of the file are on this node, published or kept. It must answer from memory. */
-    Changes(Predicate<FileEntry> isHere) {
+    PendingChanges(Predicate<FileEntry> isHere) {
         this.isHere = isHere;
     }
 

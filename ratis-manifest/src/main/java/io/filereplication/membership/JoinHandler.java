@@ -26,8 +26,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Thread-safe. Never blocks its callers. One change runs at a time, on a worker.
  */
-public final class Admission {
-    private static final Logger LOG = LoggerFactory.getLogger(Admission.class);
+public final class JoinHandler {
+    private static final Logger LOG = LoggerFactory.getLogger(JoinHandler.class);
     /**
      * A member is gone when another node has its address for this long. The group waits, because a member may come back after all, for
      * example when its disk was not mounted in time. And a node that loses its disk at each start is never added.
@@ -59,7 +59,7 @@ public final class Admission {
     }
 
     /** {@code time} has a worker that may wait for minutes. */
-    public Admission(Group group, Scheduler time, NodeLog log) {
+    public JoinHandler(Group group, Scheduler time, NodeLog log) {
         this.group = group;
         this.time = time;
         this.log = log;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
-import io.filereplication.membership.Admission;
+import io.filereplication.membership.JoinHandler;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.status.JoinAnswer;
 import io.filereplication.time.ManualScheduler;
@@ -18,13 +18,13 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Nodes that ask to join the group of n1, n2 and n3, also at the address of one of them. */
-final class AdmissionTest {
+final class JoinHandlerTest {
     private final ManualScheduler time = new ManualScheduler();
     private final MemberChangeTest.FakeGroup group = new MemberChangeTest.FakeGroup();
     private boolean provesTheSecret = true;
-    private final Admission admission = new Admission(new Group(), time, NodeLog.of(NodeId.of("n1"), null, time));
+    private final JoinHandler admission = new JoinHandler(new Group(), time, NodeLog.of(NodeId.of("n1"), null, time));
 
-    private final class Group implements Admission.Group {
+    private final class Group implements JoinHandler.Group {
         @Override
         public List<RaftPeer> voters() {
             return group.members.voters();
@@ -105,7 +105,7 @@ final class AdmissionTest {
     @Test
     void aMemberKeepsItsPlaceForAWhileAndIfItComesBack() {
         admission.ask(peer("n3-new", "n3"));
-        time.schedule(Admission.GONE.minusMillis(1), () -> {
+        time.schedule(JoinHandler.GONE.minusMillis(1), () -> {
             assertThat(voters()).containsExactly("n1", "n2", "n3");
             assertThat(admission.ask(peer("n3-new", "n3")).state()).contains("removes [n3]");
             group.answers = false;

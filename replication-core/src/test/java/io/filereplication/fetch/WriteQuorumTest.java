@@ -28,7 +28,7 @@ import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 
 /** A file is registered only after enough nodes hold its bytes. */
-class HoldersTest {
+class WriteQuorumTest {
     private static final NodeId SELF = NodeId.of("a");
     private static final NodeId B = NodeId.of("b");
     private static final NodeId C = NodeId.of("c");
@@ -44,7 +44,7 @@ class HoldersTest {
     private final Set<FileToHold> waiting = new HashSet<>();
 
     private final List<NodeId> asked = new ArrayList<>();
-    private final Holders holders = new Holders(
+    private final WriteQuorum holders = new WriteQuorum(
             SELF,
             new Group(),
             manifest,

@@ -6,13 +6,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.StorageException;
 import org.junit.jupiter.api.Test;
 
-final class RoomTest {
-    private static final long STEP = Room.STEP_BYTES;
+final class SpaceReservationsTest {
+    private static final long STEP = SpaceReservations.STEP_BYTES;
 
     private final CountingDisk disk = new CountingDisk(new MemoryDisk());
-    private final Room room = new Room(disk);
+    private final SpaceReservations room = new SpaceReservations(disk);
 
-    RoomTest() {
+    SpaceReservationsTest() {
         disk.space = new Disk.Space(100 * STEP, 0);
     }
 

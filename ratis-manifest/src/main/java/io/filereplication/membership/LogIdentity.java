@@ -39,7 +39,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Thread-safe. Never blocks.
  */
-public final class Histories {
+public final class LogIdentity {
     /** How long a Raft message waits for the sender's answer. The sender of a refused message tries again. */
     private static final Duration MESSAGE_DELAY = Duration.ofSeconds(2);
 
@@ -82,7 +82,7 @@ public final class Histories {
      * @param isOfApplication true if the application's own state machine contains the manifest. Such a member need not answer: without
      *     an answer, its messages pass
      */
-    public Histories(
+    public LogIdentity(
             NodeId self,
             Supplier<@Nullable UUID> ownHistory,
             Supplier<Collection<RaftPeer>> members,
