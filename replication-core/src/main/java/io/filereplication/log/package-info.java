@@ -1,5 +1,5 @@
 /**
- * Logging for the parts of a group.
+ * Logging for the parts of a group, and the text of failures ({@link io.filereplication.log.Reasons}).
  *
  * <p><b>Place in the flow:</b> beside it. Every part that works for one group on one node has a
  * {@link io.filereplication.log.NodeLog}.
