@@ -5,6 +5,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
+import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.client.GroupClient;
 import io.filereplication.client.LocalFileReplication;
@@ -260,7 +261,16 @@ final class GroupParts implements AutoCloseable {
                 RaftGroupMemberId.valueOf(RaftPeerId.valueOf(self.value()), settings.group()),
                 this::reading,
                 pullScheduler));
-        status = new LocalStatus(self, settings.group(), this::server, raft, manifest, puller, local, pullScheduler);
+        status = new LocalStatus(
+                self,
+                settings.group(),
+                this::server,
+                raft,
+                manifest,
+                puller,
+                !settings.filter().equals(ReplicationFilter.ALL),
+                local,
+                pullScheduler);
         if (stateMachine != null) {
             stateMachine.answerMembers(status::answer);
         }

@@ -45,6 +45,7 @@ public final class LocalStatus {
     private final RaftHealth raft;
     private final Manifest manifest;
     private final Puller puller;
+    private final boolean hasFilter;
     private final LocalFiles files;
     private final Ticker time;
     private final long begunNanos;
@@ -64,6 +65,7 @@ public final class LocalStatus {
             RaftHealth raft,
             Manifest manifest,
             Puller puller,
+            boolean hasFilter,
             LocalFiles files,
             Ticker time) {
         this.self = self;
@@ -72,6 +74,7 @@ public final class LocalStatus {
         this.raft = raft;
         this.manifest = manifest;
         this.puller = puller;
+        this.hasFilter = hasFilter;
         this.files = files;
         this.time = time;
         this.begunNanos = time.nanoTime();
@@ -108,7 +111,18 @@ public final class LocalStatus {
      */
     public Optional<ByteString> answer(ByteString question) {
         return Optional.ofNullable(StatusMessages.parseQuestion(question))
-                .map(asked -> StatusMessages.answer(asked, this::node, this::file, this::log, joins));
+                .map(asked -> StatusMessages.answer(
+                        asked,
+                        this::node,
+                        this::file,
+                        this::log,
+                        joins,
+                        paths -> Exclusions.reply(paths, hasFilter, this::excludes)));
+    }
+
+    private boolean excludes(FilePath path) {
+        FileEntry entry = manifest.get(path);
+        return entry != null && !puller.wants(entry) && !files.isPublished(entry);
     }
 
     /** The answer to {@code asker}'s question about this node's log. */

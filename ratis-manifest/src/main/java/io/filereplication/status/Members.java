@@ -2,19 +2,18 @@ package io.filereplication.status;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.log.Reasons;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.jspecify.annotations.Nullable;
 
 /** Asks this node and all other members of the group for their status. Thread-safe. Never blocks. Each result is complete within the given time. */
 public final class Members {
@@ -96,20 +95,9 @@ public final class Members {
                 : new MemberAnswer.Silent<>(by + " has its address now");
     }
 
-    private static String reason(@Nullable Throwable failure, Duration timeout) {
-        Throwable cause = failure;
-        while (cause instanceof CompletionException && cause.getCause() != null) {
-            cause = cause.getCause();
-        }
-        if (cause instanceof TimeoutException) {
-            return "no answer within " + timeout.toMillis() + " ms";
-        }
-        return cause == null ? "no answer" : firstLine(cause);
-    }
-
-    private static String firstLine(Throwable cause) {
-        String message = String.valueOf(cause.getMessage());
-        int end = message.indexOf('\n');
-        return end < 0 ? message : message.substring(0, end);
+    private static String reason(Throwable failure, Duration timeout) {
+        return Reasons.unwrap(failure) instanceof TimeoutException
+                ? "no answer within " + timeout.toMillis() + " ms"
+                : Reasons.of(failure);
     }
 }

@@ -10,6 +10,7 @@ import io.filereplication.status.proto.StatusProtocol.JoiningProto;
 import io.filereplication.status.proto.StatusProtocol.LsnProto;
 import io.filereplication.status.proto.StatusProtocol.MemberProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
 import io.filereplication.status.proto.StatusProtocol.QuestionProto;
 import java.time.Duration;
@@ -29,7 +30,7 @@ public final class StatusMessages {
     /** The answer to a question that this build does not know. */
     static final ByteString UNKNOWN_QUESTION = ByteString.EMPTY;
 
-    private static final int MAGIC = 0x4d525101;
+    static final int MAGIC = 0x4d525101;
     /** Stands for a leader whose name does not matter. */
     private static final String UNNAMED = "-";
 
@@ -83,12 +84,14 @@ public final class StatusMessages {
             Supplier<NodeStatus> node,
             Function<FilePath, FileStatus> file,
             Function<NodeId, MemberLog> log,
-            Function<RaftPeer, JoinAnswer> joins) {
+            Function<RaftPeer, JoinAnswer> joins,
+            Function<PathsProto, ByteString> excluded) {
         return switch (question.getQuestionCase()) {
             case NODE -> encode(node.get());
             case PATH -> encode(file.apply(FilePath.ofUtf8(question.getPath().toByteArray())));
             case LOG_FOR -> encode(log.apply(NodeId.of(question.getLogFor())));
             case JOIN -> encode(joins.apply(peer(question.getJoin())));
+            case EXCLUDED -> excluded.apply(question.getExcluded());
             case QUESTION_NOT_SET -> UNKNOWN_QUESTION;
         };
     }

@@ -111,7 +111,8 @@ class StatusMessagesTest {
     void aQuestionOfANewerBuildGetsAnEmptyAnswer() {
         FileStatus file = new FileStatus(N1, 9, new Lsn(4, 1), null);
         QuestionProto known = StatusMessages.parseQuestion(StatusMessages.question(PATH));
-        assertThat(StatusMessages.answer(known, StatusMessagesTest::full, path -> file, asker -> null, joining -> null))
+        assertThat(StatusMessages.answer(
+                        known, StatusMessagesTest::full, path -> file, asker -> null, joining -> null, paths -> null))
                 .isEqualTo(StatusMessages.encode(file));
 
         QuestionProto newer = known.toBuilder()
@@ -122,7 +123,8 @@ class StatusMessagesTest {
                                 UnknownFieldSet.Field.newBuilder().addVarint(1).build())
                         .build())
                 .build();
-        assertThat(StatusMessages.answer(newer, StatusMessagesTest::full, path -> file, asker -> null, joining -> null))
+        assertThat(StatusMessages.answer(
+                        newer, StatusMessagesTest::full, path -> file, asker -> null, joining -> null, paths -> null))
                 .isEqualTo(StatusMessages.UNKNOWN_QUESTION);
     }
 

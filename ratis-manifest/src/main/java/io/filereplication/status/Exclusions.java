@@ -1,0 +1,104 @@
+package io.filereplication.status;
+
+import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.log.Reasons;
+import io.filereplication.status.proto.StatusProtocol.ExcludedProto;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.status.proto.StatusProtocol.PathsProto;
+import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.BitSet;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.BiFunction;
+import java.util.function.Predicate;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+
+/**
+ * Finds the registered files that a member lacks because of its filter. The member's status does not show them: a member is caught
+ * up when it has the files that it wants. Not for programs.
+ *
+ * <p>Builds up to 0.2.0 do not tell if they have a filter. They get one request for each file, and a file of which they have no
+ * copy counts as excluded.
+ *
+ * <p>Thread-safe. Blocks for at most two timeouts.
+ */
+public final class Exclusions {
+    /** Maximum number of paths in a request. */
+    public static final int MAX_PATHS = 256;
+
+    private final BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> transport;
+    private final Duration timeout;
+
+    /** {@code transport} sends a request to a member, which may be this node. */
+    public Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> transport, Duration timeout) {
+        this.transport = transport;
+        this.timeout = timeout;
+    }
+
+    /** Returns true if {@code member} says that it has no filter. */
+    public boolean wantsAll(NodeId member) throws IOException, InterruptedException {
+        return request(member, List.of()).getExcluded().getWantsAll();
+    }
+
+    /** Returns the positions in {@code paths} of the files that {@code member} excludes and does not have. */
+    public BitSet of(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
+        NodeStatusProto reply = request(member, paths);
+        if (reply.hasExcluded()) {
+            return BitSet.valueOf(reply.getExcluded().getBits().toByteArray());
+        }
+        List<CompletableFuture<FileStatus>> files = paths.stream()
+                .map(path ->
+                        transport.apply(member, StatusMessages.question(path)).thenApply(StatusMessages::decodeFile))
+                .toList();
+        await(CompletableFuture.allOf(files.toArray(CompletableFuture[]::new)));
+        BitSet excluded = new BitSet();
+        for (int i = 0; i < files.size(); i++) {
+            FileStatus file = files.get(i).join();
+            excluded.set(i, file.registered() != null && !file.holds(file.registered()));
+        }
+        return excluded;
+    }
+
+    private NodeStatusProto request(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
+        PathsProto.Builder wanted = PathsProto.newBuilder();
+        paths.forEach(path -> wanted.addPaths(ByteString.copyFrom(path.toUtf8())));
+        ByteString request = QuestionProto.newBuilder()
+                .setMagic(StatusMessages.MAGIC)
+                .setExcluded(wanted)
+                .build()
+                .toByteString();
+        return NodeStatusProto.parseFrom(await(transport.apply(member, request)));
+    }
+
+    private <T> T await(CompletableFuture<T> reply) throws IOException, InterruptedException {
+        try {
+            return reply.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            throw new IOException(Reasons.of(e), e);
+        }
+    }
+
+    /** Encodes this node's reply. */
+    static ByteString reply(PathsProto request, boolean hasFilter, Predicate<FilePath> excludes) {
+        if (request.getPathsCount() > MAX_PATHS) {
+            throw new IllegalArgumentException(
+                    "A request has " + request.getPathsCount() + " paths: send at most " + MAX_PATHS);
+        }
+        BitSet bits = new BitSet();
+        for (int i = 0; i < request.getPathsCount(); i++) {
+            bits.set(i, excludes.test(FilePath.ofUtf8(request.getPaths(i).toByteArray())));
+        }
+        return NodeStatusProto.newBuilder()
+                .setExcluded(ExcludedProto.newBuilder()
+                        .setWantsAll(!hasFilter)
+                        .setBits(ByteString.copyFrom(bits.toByteArray())))
+                .build()
+                .toByteString();
+    }
+}

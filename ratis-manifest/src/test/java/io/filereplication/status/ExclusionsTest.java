@@ -1,0 +1,62 @@
+package io.filereplication.status;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.Test;
+
+final class ExclusionsTest {
+    private static final NodeId MEMBER = NodeId.of("n2");
+    private static final FilePath COLD = FilePath.of("cold/a");
+    private static final List<FilePath> PATHS = List.of(FilePath.of("hot/a"), COLD, FilePath.of("hot/b"));
+
+    private static Exclusions member(Function<QuestionProto, ByteString> reply) {
+        return new Exclusions(
+                (member, request) -> CompletableFuture.completedFuture(StatusMessages.parseQuestion(request))
+                        .thenApply(reply),
+                Duration.ofMinutes(1));
+    }
+
+    @Test
+    void aMemberNamesTheFilesThatItExcludes() throws Exception {
+        Exclusions filtered = member(request -> Exclusions.reply(request.getExcluded(), true, COLD::equals));
+
+        assertThat(filtered.wantsAll(MEMBER)).isFalse();
+        assertThat(filtered.of(MEMBER, PATHS).stream()).containsExactly(1);
+        assertThat(member(request -> Exclusions.reply(request.getExcluded(), false, path -> false))
+                        .wantsAll(MEMBER))
+                .isTrue();
+        assertThatThrownBy(() -> filtered.of(MEMBER, Collections.nCopies(Exclusions.MAX_PATHS + 1, COLD)))
+                .isInstanceOf(IOException.class)
+                .hasMessage("A request has 257 paths: send at most 256");
+    }
+
+    /** 0.2.0 replies to an unknown request with nothing, and 0.1.0 with its status. */
+    @Test
+    void aReleasedBuildGetsOneRequestForEachFile() throws Exception {
+        Lsn lsn = new Lsn(5, 0);
+        for (ByteString unknown : List.of(
+                ByteString.EMPTY,
+                NodeStatusProto.newBuilder().setId("n2").build().toByteString())) {
+            Exclusions old = member(request -> request.hasPath()
+                    ? StatusMessages.encode(new FileStatus(
+                            MEMBER, 9, lsn, request.getPath().toStringUtf8().startsWith("hot/") ? lsn : null))
+                    : unknown);
+
+            assertThat(old.wantsAll(MEMBER)).isFalse();
+            assertThat(old.of(MEMBER, PATHS).stream()).containsExactly(1);
+        }
+    }
+}
