@@ -1,20 +1,29 @@
 package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
+import io.filereplication.plugin.MemberChange;
 import io.filereplication.pull.PullNumber;
+import java.io.ByteArrayInputStream;
+import java.nio.channels.Channels;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -49,6 +58,37 @@ class OwnPartsIT {
         assertThat(cluster.filesOnDisk(2)).containsOnlyKeys("cold/own", "hot/others");
         assertThat(cluster.node(2).group().manifest().count()).isEqualTo(3);
         assertThat(cluster.node(2).group().fullyCaughtUp()).isTrue();
+    }
+
+    @Test
+    void aChangeOfMembersNeedsTheCopiesOfFilteredFilesAndAQuorum() throws Exception {
+        cluster = new TestCluster(directory, 3)
+                .customize(2, node -> node.setFilter((path, attributes) -> path.startsWith("hot/")))
+                .customize(3, node -> node.setFilter((path, attributes) -> path.startsWith("hot/")))
+                .start();
+        cluster.awaitCaughtUp(2);
+        cluster.awaitCaughtUp(3);
+        try (FileChange change = cluster.node(1).files().change()) {
+            change.put(FilePath.of("cold/a"), Channels.newChannel(new ByteArrayInputStream(bytes(10))), Attributes.NONE)
+                    .copies(1)
+                    .commit();
+        }
+        MemberChange change = cluster.node(2).group().changeMembers();
+
+        awaitRejection(change, "n1", "cold/a must be on 1 of the remaining voters, but is on 0");
+        cluster.stop(3);
+        awaitRejection(change.force(), "n1", "n1 works: did you mean n3?");
+
+        assertThat(change.remove(RaftPeerId.valueOf("n3"), Duration.ofMinutes(2)))
+                .hasSize(2);
+    }
+
+    /** On a busy machine the first reason can be another one, such as an election. */
+    private static void awaitRejection(MemberChange change, String member, String reason) {
+        Awaitility.await()
+                .atMost(Duration.ofMinutes(2))
+                .untilAsserted(() -> assertThatThrownBy(() -> change.remove(RaftPeerId.valueOf(member), Duration.ZERO))
+                        .hasMessageContaining(reason));
     }
 
     @Test

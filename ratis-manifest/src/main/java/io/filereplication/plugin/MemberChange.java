@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -10,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
@@ -33,6 +35,8 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  *   <li>End the round. From then on, no put takes effect that relied on earlier voters.
  *   <li>Wait until enough of the voters that stay have every file that was registered until then.
+ *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a configuration
+ *       without a quorum can never be committed or undone. {@link #force} does not skip this step.
  *   <li>Ask Raft for the new voters. If somebody else has changed the voters meanwhile, begin again.
  * </ol>
  *
@@ -46,6 +50,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MemberChange {
     private static final Duration PAUSE = Duration.ofMillis(300);
+    /** An older log entry does not prove that the members that applied it still follow the log. */
+    private static final Duration MAX_PROOF_AGE = Duration.ofSeconds(5);
+    /** Members get this long to confirm a log entry, even after the timeout. Otherwise the failure would blame healthy members. */
+    private static final Duration MIN_PROOF_WAIT = Duration.ofSeconds(2);
 
     private final Group group;
     private final Scheduler time;
@@ -58,7 +66,7 @@ public final class MemberChange {
     }
 
     /** The group whose members change. */
-    interface Group extends AutoCloseable {
+    interface Group extends FilteredCopies.Source, AutoCloseable {
         /** The current members; without voters if this node is in no group. */
         Members members();
 
@@ -76,7 +84,13 @@ public final class MemberChange {
         /** Ends the current round of the manifest. Returns a log index that this node has applied and that includes the end of the round. */
         long endRound() throws IOException, InterruptedException;
 
-        /** Returns the members that do not have every file that was registered up to this log index, with the reasons. */
+        /** Writes a log entry that changes nothing. Returns a log index that this node has applied and that includes the entry. */
+        long writeEntry() throws IOException, InterruptedException;
+
+        /** Returns the members that have not applied this log index and confirmed it to the leader, with the reasons. */
+        Map<NodeId, String> notFollowing(long index) throws InterruptedException;
+
+        /** Returns the members that do not have every wanted file that was registered up to this log index, with the reasons. */
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
         /** Asks Raft for the members {@code next}. Fails if the current members are not {@code present}. */
@@ -95,6 +109,26 @@ public final class MemberChange {
                     .filter(peer -> peer.getId().equals(id))
                     .findAny()
                     .orElse(null);
+        }
+
+        /** The voters that {@code other} does not have. */
+        List<RaftPeer> votersNotIn(Members other) {
+            return voters.stream()
+                    .filter(voter -> other.find(voter.getId()) == null)
+                    .toList();
+        }
+
+        /** The voters that {@code other} has too. */
+        List<NodeId> votersAlsoIn(Members other) {
+            return voters.stream()
+                    .filter(voter -> other.find(voter.getId()) != null)
+                    .map(MemberChange::id)
+                    .toList();
+        }
+
+        /** The number of copies with which a file survives the loss of any minority of the voters. */
+        int neededCopies() {
+            return (voters.size() + 1) / 2;
         }
 
         Members with(RaftPeer joining) {
@@ -129,7 +163,7 @@ public final class MemberChange {
 
     /**
      * Does not wait until enough of the remaining voters have every file. Only for members that are lost: files that nobody else has
-     * are lost with them.
+     * are lost with them. A quorum of the new voters must still follow the log.
      */
     public MemberChange force() {
         isForced = true;
@@ -179,10 +213,9 @@ public final class MemberChange {
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
             RaftPeer known = members().find(joining.getId());
-            if (known == null) {
-                awaitAnswer(joining, deadline);
-            } else if (!known.getAddress().equals(joining.getAddress())
-                    || !known.getDataStreamAddress().equals(joining.getDataStreamAddress())) {
+            if (known != null
+                    && (!known.getAddress().equals(joining.getAddress())
+                            || !known.getDataStreamAddress().equals(joining.getDataStreamAddress()))) {
                 throw new MemberChangeException(
                         Kind.INVALID,
                         joining.getId() + " is already a member, at " + known.getAddress() + " and "
@@ -191,7 +224,7 @@ public final class MemberChange {
                                 + " address (node.peers)",
                         null);
             }
-            return change(wanted, name + " was not made a member", deadline);
+            return new Attempt(name + " was not made a member", deadline).change(wanted);
         }
     }
 
@@ -209,7 +242,7 @@ public final class MemberChange {
                 throw new MemberChangeException(
                         Kind.INVALID, member + " is the last voter: add another member first", null);
             }
-            return change(members -> members.without(member), member + " was not removed", deadline);
+            return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
         }
     }
 
@@ -227,116 +260,213 @@ public final class MemberChange {
         time.sleep(PAUSE);
     }
 
-    private void awaitAnswer(RaftPeer joining, Deadline deadline) throws MemberChangeException, InterruptedException {
-        while (true) {
-            try {
-                group.check(joining);
-                return;
-            } catch (MemberChangeException e) {
-                throw e;
-            } catch (IOException e) {
+    static NodeId id(RaftPeer peer) {
+        return NodeId.of(peer.getId().toString());
+    }
+
+    private static String describe(List<NodeId> members, Map<NodeId, String> reasons) {
+        return members.stream()
+                .map(member -> member + ": " + reasons.get(member))
+                .collect(Collectors.joining("; "));
+    }
+
+    /** Writes a log entry, and returns its index. */
+    @FunctionalInterface
+    private interface Write {
+        long run() throws IOException, InterruptedException;
+    }
+
+    /** One call of {@link #add} or {@link #remove}. */
+    private final class Attempt {
+        /** The beginning of the message if the deadline passes. */
+        private final String notDone;
+
+        private final Deadline deadline;
+        /** True if a leader may have received a request. */
+        private boolean isSent;
+        /** True if the deadline has ended a count of the copies. */
+        private boolean isCountCutShort;
+
+        Attempt(String notDone, Deadline deadline) {
+            this.notDone = notDone;
+            this.deadline = deadline;
+        }
+
+        /** Changes the members until they are as wanted, and returns the voters. Every request has its own checks. */
+        List<RaftPeer> change(UnaryOperator<Members> wanted) throws MemberChangeException, InterruptedException {
+            while (true) {
+                Members now = members();
+                Members next = wanted.apply(now);
+                if (!next.voters().equals(now.voters()) && !awaitSafety(now, next)) {
+                    continue;
+                }
+                // The request itself can end the leader's term.
+                isSent |= group.hasLeader();
+                try {
+                    group.set(now, next);
+                    return next.voters();
+                } catch (IOException e) {
+                    isSent |= group.hasLeader();
+                    if (deadline.isOver()) {
+                        throw notConfirmed(now, e);
+                    }
+                }
+                pause("waiting for the leader");
+            }
+        }
+
+        /** Returns false if the voters have changed meanwhile. The quorum is checked last, so that its proof is fresh. */
+        private boolean awaitSafety(Members now, Members next) throws MemberChangeException, InterruptedException {
+            // Ratis itself waits until a new voter has the log. So a new voter that responds counts for the quorum.
+            for (RaftPeer joining : next.votersNotIn(now)) {
+                awaitResponse(joining);
+            }
+            return (isForced || awaitFiles(now, next)) && awaitQuorum(now, next);
+        }
+
+        private void awaitResponse(RaftPeer joining) throws MemberChangeException, InterruptedException {
+            while (true) {
+                try {
+                    group.check(joining);
+                    return;
+                } catch (MemberChangeException e) {
+                    throw failure(e.kind(), Reasons.of(e), "", e.getCause());
+                } catch (IOException e) {
+                    if (deadline.isOver()) {
+                        throw failure(
+                                Kind.NOT_READY,
+                                joining.getId() + " does not answer at " + Reasons.of(e)
+                                        + ". Start it without members (--join), or correct the address",
+                                "",
+                                e);
+                    }
+                }
+                pause("waiting for " + joining.getId());
+            }
+        }
+
+        /** Returns false if the voters have changed meanwhile. */
+        private boolean awaitFiles(Members now, Members next) throws MemberChangeException, InterruptedException {
+            long index = write(group::endRound, now);
+            String reason = null;
+            while (members().voters().equals(now.voters())) {
+                Optional<String> obstacle = missingCopies(now, next, index);
+                if (obstacle.isEmpty()) {
+                    return true;
+                }
+                if (reason == null || !isCountCutShort) {
+                    reason = obstacle.get();
+                }
                 if (deadline.isOver()) {
-                    throw new MemberChangeException(
-                            Kind.NOT_READY,
-                            joining.getId() + " does not answer at " + e.getMessage()
-                                    + ". Start it without members (--join), or correct the address. Nothing was changed",
-                            e);
+                    // A missing quorum is the more useful reason, because force does not help there.
+                    awaitQuorum(now, next);
+                    throw failure(
+                            Kind.TIMED_OUT,
+                            notDone + ": " + reason,
+                            ". Wait until the status shows no missing files, or force the change (--force) if these members"
+                                    + " are lost or fewer copies are enough",
+                            null);
                 }
+                pause("waiting for files on the remaining voters");
             }
-            pause("waiting for " + joining.getId());
+            return false;
         }
-    }
 
-    /**
-     * Changes the members until they are as wanted, and returns the voters.
-     *
-     * @param notDone the beginning of the message if the deadline passes
-     */
-    private List<RaftPeer> change(UnaryOperator<Members> wanted, String notDone, Deadline deadline)
-            throws MemberChangeException, InterruptedException {
-        boolean isAsked = false;
-        while (true) {
-            Members now = members();
-            Members next = wanted.apply(now);
-            boolean isSafe = isForced || next.voters().equals(now.voters()) || awaitFiles(now, next, notDone, deadline);
-            if (!isSafe) {
-                continue;
-            }
-            try {
-                group.set(now, next);
-                return next.voters();
-            } catch (IOException e) {
-                isAsked |= group.hasLeader();
-                if (deadline.isOver()) {
-                    throw timedOut(notDone, now, isAsked, e);
-                }
-            }
-            pause("waiting for the leader");
-        }
-    }
-
-    /** {@code isAsked} is true if a leader may have got the request. */
-    private MemberChangeException timedOut(String notDone, Members now, boolean isAsked, @Nullable IOException cause) {
-        String reason = group.hasLeader()
-                ? " in time: the leader has not confirmed the change"
-                : ": there is no leader. Start members until a majority of the "
-                        + now.voters().size() + " voters runs, then try again";
-        return isAsked
-                ? new MemberChangeException(
-                        Kind.UNKNOWN,
-                        notDone + reason + ". The change may still happen: the status shows the members",
-                        cause)
-                : new MemberChangeException(Kind.TIMED_OUT, notDone + reason + ". Nothing was changed", cause);
-    }
-
-    /** Ends the round as soon as there is a leader. */
-    private long endRound(Members now, String notDone, Deadline deadline)
-            throws MemberChangeException, InterruptedException {
-        IOException last = null;
-        while (true) {
-            try {
-                if (group.hasLeader()) {
-                    return group.endRound();
-                }
-            } catch (IOException e) {
-                last = e;
-            }
-            if (deadline.isOver()) {
-                throw timedOut(notDone, now, false, last);
-            }
-            pause("waiting for the leader");
-        }
-    }
-
-    /** Returns false if the members have changed meanwhile. */
-    private boolean awaitFiles(Members now, Members next, String notDone, Deadline deadline)
-            throws MemberChangeException, InterruptedException {
-        long index = endRound(now, notDone, deadline);
-        // Enough voters that losing any minority leaves a copy.
-        int needed = (next.voters().size() + 1) / 2;
-        while (members().voters().equals(now.voters())) {
+        private Optional<String> missingCopies(Members now, Members next, long index) throws InterruptedException {
             Map<NodeId, String> lacking = group.lacking(index);
-            long having = next.voters().stream()
-                    .filter(voter -> now.find(voter.getId()) != null
-                            && !lacking.containsKey(NodeId.of(voter.getId().toString())))
-                    .count();
-            if (having >= needed) {
-                return true;
+            List<NodeId> staying = next.votersAlsoIn(now);
+            List<NodeId> behind = staying.stream().filter(lacking::containsKey).toList();
+            int having = staying.size() - behind.size();
+            if (having < next.neededCopies()) {
+                return Optional.of("every file must be on " + next.neededCopies()
+                        + " of the remaining voters, but is on " + having + ". " + describe(behind, lacking));
             }
-            if (deadline.isOver()) {
-                throw new MemberChangeException(
-                        Kind.TIMED_OUT,
-                        notDone + ": every file must be on " + needed + " of the remaining voters, but is on " + having
-                                + ". "
-                                + lacking.entrySet().stream()
-                                        .map(member -> member.getKey() + ": " + member.getValue())
-                                        .collect(Collectors.joining("; "))
-                                + ". Nothing was changed. Wait until the status shows no missing files, or force the change"
-                                + " (--force) if these members are lost",
-                        null);
-            }
-            pause("waiting for files on the remaining voters");
+            return new FilteredCopies(group, now, next, lacking.keySet()).obstacle(index, () -> {
+                waiting.accept("counting the copies of each file");
+                isCountCutShort = deadline.isOver();
+                return !isCountCutShort;
+            });
         }
-        return false;
+
+        /** Returns false if the voters have changed meanwhile. */
+        private boolean awaitQuorum(Members now, Members next) throws MemberChangeException, InterruptedException {
+            int quorum = next.voters().size() / 2 + 1;
+            long index = write(group::writeEntry, now);
+            Deadline expiry = new Deadline(time, MAX_PROOF_AGE);
+            Deadline grace = new Deadline(time, MIN_PROOF_WAIT);
+            while (members().voters().equals(now.voters())) {
+                Map<NodeId, String> reasons = group.notFollowing(index);
+                List<NodeId> absent = next.votersAlsoIn(now).stream()
+                        .filter(reasons::containsKey)
+                        .toList();
+                int following = next.voters().size() - absent.size();
+                if (following >= quorum) {
+                    return true;
+                }
+                if (deadline.isOver() && grace.isOver()) {
+                    throw failure(
+                            Kind.TIMED_OUT,
+                            notDone + ": the group would stop, because it would need " + quorum + " of "
+                                    + next.voters().size() + " voters, and only " + following
+                                    + " of them can follow the log. "
+                                    + describe(absent, reasons),
+                            wayOut(now.votersNotIn(next), absent, reasons),
+                            null);
+                }
+                pause("waiting for a quorum of the new voters");
+                if (expiry.isOver() && !deadline.isOver()) {
+                    index = write(group::writeEntry, now);
+                    expiry = new Deadline(time, MAX_PROOF_AGE);
+                    grace = new Deadline(time, MIN_PROOF_WAIT);
+                }
+            }
+            return false;
+        }
+
+        private String wayOut(List<RaftPeer> leaving, List<NodeId> absent, Map<NodeId, String> reasons) {
+            String names = absent.stream().map(NodeId::toString).collect(Collectors.joining(" or "));
+            return leaving.stream()
+                            .filter(voter -> !reasons.containsKey(id(voter)))
+                            .map(voter -> ". " + voter.getId() + " works: did you mean " + names + "? Otherwise repair")
+                            .findFirst()
+                            .orElse(". Repair")
+                    + " or remove " + names + " first";
+        }
+
+        /** Writes as soon as there is a leader. */
+        private long write(Write entry, Members now) throws MemberChangeException, InterruptedException {
+            IOException last = null;
+            while (true) {
+                try {
+                    if (group.hasLeader()) {
+                        return entry.run();
+                    }
+                } catch (IOException e) {
+                    last = e;
+                }
+                if (deadline.isOver()) {
+                    throw notConfirmed(now, last);
+                }
+                pause("waiting for the leader");
+            }
+        }
+
+        private MemberChangeException notConfirmed(Members now, @Nullable IOException cause) {
+            String reason = group.hasLeader()
+                    ? " in time: the leader has not confirmed the change"
+                    : ": there is no leader. Start members until a majority of the "
+                            + now.voters().size() + " voters runs, then try again";
+            return failure(Kind.TIMED_OUT, notDone + reason, "", cause);
+        }
+
+        /** After a request to the leader the outcome is unknown, whatever fails later. */
+        private MemberChangeException failure(Kind kind, String reason, String wayOut, @Nullable Throwable cause) {
+            return isSent
+                    ? new MemberChangeException(
+                            Kind.UNKNOWN,
+                            reason + ". The change may still happen: the status shows the members" + wayOut,
+                            cause)
+                    : new MemberChangeException(kind, reason + ". Nothing was changed" + wayOut, cause);
+        }
     }
 }

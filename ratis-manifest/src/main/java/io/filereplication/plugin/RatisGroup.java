@@ -1,21 +1,32 @@
 package io.filereplication.plugin;
 
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
+import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
 import java.net.Socket;
 import java.time.Duration;
+import java.util.BitSet;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -31,6 +42,8 @@ import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
@@ -50,12 +63,15 @@ final class RatisGroup implements MemberChange.Group {
     private final GroupParts here;
     private final RaftProperties properties;
     private final Parameters parameters;
+    private final NodeId self;
+    private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused for the next ones, because it learns who leads. */
     private @Nullable RaftClient client;
 
     RatisGroup(RaftGroupId id, GroupParts here, RaftProperties properties, Parameters parameters) {
         this.id = id;
         this.here = here;
+        this.self = here.members().here().id();
         this.properties = new RaftProperties(properties);
         this.parameters = parameters;
         RaftClientConfigKeys.Rpc.setRequestTimeout(this.properties, ANSWER_LIMIT);
@@ -87,8 +103,7 @@ final class RatisGroup implements MemberChange.Group {
             throw new MemberChangeException(
                     Kind.NOT_READY,
                     joining.getId() + " at " + joining.getAddress()
-                            + " does not serve this group: start it with the same group as the members (node.group). Nothing was"
-                            + " changed",
+                            + " does not serve this group: start it with the same group as the members (node.group)",
                     e);
         } catch (IOException e) {
             throw new IOException(silent + ": " + why(e), e);
@@ -110,7 +125,7 @@ final class RatisGroup implements MemberChange.Group {
             throw new MemberChangeException(
                     Kind.INVALID,
                     "The node at " + joining.getAddress() + " is " + self + ", not " + joining.getId()
-                            + ": correct the id or the address. Nothing was changed",
+                            + ": correct the id or the address",
                     null);
         }
         List<RaftPeerProto> others = answer.getConf().stream()
@@ -123,8 +138,7 @@ final class RatisGroup implements MemberChange.Group {
             throw new MemberChangeException(
                     Kind.NOT_READY,
                     self + " at " + joining.getAddress()
-                            + " has a group of its own: start it without members (--join) and with an empty Raft directory. Nothing"
-                            + " was changed",
+                            + " has a group of its own: start it without members (--join) and with an empty Raft directory",
                     null);
         }
     }
@@ -135,26 +149,114 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
+    public long writeEntry() throws IOException, InterruptedException {
+        try {
+            here.files().awaitCurrent().get();
+        } catch (ExecutionException e) {
+            throw new IOException("No log entry could be written: " + Reasons.of(e), e);
+        }
+        return here.manifest().appliedIndex();
+    }
+
+    @Override
+    public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
+        Map<NodeId, Long> confirmed = confirmedToLeader();
+        NodeStatus own = here.members().here();
+        return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
+    }
+
+    /** Returns the commit index that each member has reported to the leader. The leader passes them on with its heartbeats. */
+    private Map<NodeId, Long> confirmedToLeader() {
+        Map<NodeId, Long> confirmed = new TreeMap<>();
+        RaftServer.Division division = here.division();
+        if (division != null) {
+            division.getCommitInfos()
+                    .forEach(info ->
+                            confirmed.put(NodeId.of(info.getServer().getId().toStringUtf8()), info.getCommitIndex()));
+        }
+        return confirmed;
+    }
+
+    /**
+     * Returns nothing if {@code member} has applied {@code index} under the leader that this node knows, and the leader has its
+     * reply. The applied index alone could belong to another history, or to a member whose replies are lost.
+     */
+    static Optional<String> whyNotFollowing(NodeStatus member, NodeStatus own, long confirmedIndex, long index) {
+        String reason;
+        if (member.leader() == null || !member.leader().equals(own.leader()) || member.term() != own.term()) {
+            reason = "it does not follow the leader";
+        } else if (member.appliedIndex() < index) {
+            reason = "it has applied log entry " + member.appliedIndex() + " of " + index;
+        } else if (confirmedIndex < index) {
+            reason = "the leader gets no reply from it";
+        } else {
+            return Optional.empty();
+        }
+        return Optional.of(
+                member.problems().isEmpty()
+                        ? reason
+                        : reason + " (" + member.problems().get(0) + ")");
+    }
+
+    @Override
     public Map<NodeId, String> lacking(long index) throws InterruptedException {
-        Map<NodeId, String> lacking = new TreeMap<>();
+        return objections(member -> member.hasEveryFileUpTo(index)
+                ? Optional.empty()
+                : Optional.of(member.statistic(PullNumber.MISSING.documentedName())
+                        + " files are missing there, or it is behind"));
+    }
+
+    /** Returns the members that are silent, have another history, or have a status to which {@code check} objects. */
+    private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
+        Map<NodeId, String> objections = new TreeMap<>();
         try {
             here.members().nodes(MEMBER_TIMEOUT).get().forEach((member, answer) -> {
                 if (here.histories().isOther(member)) {
-                    lacking.put(member, "it belongs to another history of the group");
+                    objections.put(member, "it belongs to another history of the group");
                 } else if (answer instanceof MemberAnswer.Silent<NodeStatus> silent) {
-                    lacking.put(member, "it does not answer (" + silent.reason() + ")");
-                } else if (answer instanceof MemberAnswer.Answered<NodeStatus> answered
-                        && !answered.said().hasEveryFileUpTo(index)) {
-                    lacking.put(
-                            member,
-                            answered.said().statistic(PullNumber.MISSING.documentedName())
-                                    + " files are missing there, or it is behind");
+                    objections.put(member, "it does not answer (" + silent.reason() + ")");
+                } else if (answer instanceof MemberAnswer.Answered<NodeStatus> answered) {
+                    check.apply(answered.said()).ifPresent(reason -> objections.put(member, reason));
                 }
             });
         } catch (ExecutionException e) {
             throw new IllegalStateException("This never fails", e);
         }
-        return lacking;
+        return objections;
+    }
+
+    /** Leaves out the files that no member has, because no change can harm them. */
+    @Override
+    public List<FilePath> paths(long index, @Nullable FilePath after) {
+        Set<FileVersion> lost = new HashSet<>(here.puller().unavailable(Integer.MAX_VALUE));
+        List<FileEntry> page = here.manifest().page(after, Exclusions.MAX_PATHS);
+        while (!page.isEmpty()) {
+            List<FilePath> paths = page.stream()
+                    .filter(entry -> entry.contentLsn().index() <= index && !lost.contains(entry.version()))
+                    .map(FileEntry::path)
+                    .toList();
+            if (!paths.isEmpty()) {
+                return paths;
+            }
+            page = here.manifest().page(page.get(page.size() - 1).path(), Exclusions.MAX_PATHS);
+        }
+        return List.of();
+    }
+
+    @Override
+    public boolean wantsAll(NodeId member) throws IOException, InterruptedException {
+        return exclusions.wantsAll(member);
+    }
+
+    @Override
+    public BitSet excluded(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
+        return exclusions.of(member, paths);
+    }
+
+    private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+        return member.equals(self)
+                ? CompletableFuture.completedFuture(here.answer(request).orElseThrow())
+                : here.histories().transport(List::of).ask(member, request);
     }
 
     @Override
@@ -171,17 +273,11 @@ final class RatisGroup implements MemberChange.Group {
                             .setListenersInNewConf(next.listeners())
                             .build());
         } catch (IOException e) {
-            writeEntry();
+            // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
+            // entry. In an idle group, a change of members would wait forever.
+            var unused = here.files().awaitCurrent();
             throw e;
         }
-    }
-
-    /**
-     * Writes a log entry that changes nothing. If a follower's answer is lost, Ratis 3.3.0 learns the follower's position only
-     * from the answer to the next entry. In an idle group, a change of members would wait forever.
-     */
-    private void writeEntry() {
-        var unused = here.files().awaitCurrent();
     }
 
     /** Creates a client that does not retry. */
@@ -196,16 +292,11 @@ final class RatisGroup implements MemberChange.Group {
 
     /** Returns the root cause. Ratis wraps it in a message about its number of attempts. */
     private static String why(IOException failure) {
-        Throwable root = failure;
-        while (root.getCause() != null && root.getCause() != root) {
-            root = root.getCause();
-        }
-        if (root instanceof TimeoutIOException || root instanceof TimeoutException) {
-            // Ratis's message describes its request.
-            return "no answer within " + ANSWER_LIMIT;
-        }
-        // Netty begins with the name of its function.
-        return String.valueOf(root.getMessage()).replaceFirst("^\\w+\\(\\.\\.\\) failed with error\\(-\\d+\\): ", "");
+        Throwable root = Reasons.root(failure);
+        // Ratis's message about a timeout describes its request.
+        return root instanceof TimeoutIOException || root instanceof TimeoutException
+                ? "no answer within " + ANSWER_LIMIT
+                : Reasons.of(root);
     }
 
     @Override

@@ -128,6 +128,25 @@ final class JoinHandlerTest {
     }
 
     @Test
+    void aMemberIsNotReplacedWithoutAQuorumOfTheNewVoters() {
+        group.stopped.put(NodeId.of("n1"), 0L);
+        group.stopped.put(NodeId.of("n2"), 0L);
+
+        assertThat(ask(peer("n3-new", "n3")).state()).contains("the group would stop");
+        assertThat(voters()).containsExactly("n1", "n2", "n3");
+    }
+
+    @Test
+    void aMemberIsReplacedIfOneCopyOfAFilteredFileRemains() {
+        group.filtered.addAll(List.of(NodeId.of("n1"), NodeId.of("n2")));
+        assertThat(ask(peer("n3-new", "n3")).state()).contains("hot/a must be on 2", "is on 0");
+
+        group.filtered.remove(NodeId.of("n1"));
+        ask(peer("n3-new", "n3"));
+        assertThat(voters()).containsExactly("n1", "n2", "n3-new");
+    }
+
+    @Test
     void aSecondNodeWaitsForTheFirst() {
         admission.ask(peer("n4", "n4"));
 

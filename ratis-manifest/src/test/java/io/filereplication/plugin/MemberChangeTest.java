@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
@@ -10,13 +11,17 @@ import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /** After a change of voters, every registered file survives the loss of any minority of them. */
@@ -46,6 +51,13 @@ final class MemberChangeTest {
         final Map<NodeId, Long> lacking = new TreeMap<>();
 
         final List<String> done = new ArrayList<>();
+        /** The members that have stopped following the log, with their last log index. */
+        final Map<NodeId, Long> stopped = new TreeMap<>();
+        /** The members whose filter excludes {@code hot/a}, which is on the second page of paths. */
+        final Set<NodeId> filtered = new HashSet<>();
+
+        int pages;
+        int rejections;
         long index = 10;
         boolean hasLeader = true;
         boolean answers = true;
@@ -76,6 +88,46 @@ final class MemberChangeTest {
         }
 
         @Override
+        public long writeEntry() {
+            return ++index;
+        }
+
+        @Override
+        public Map<NodeId, String> notFollowing(long upTo) {
+            Map<NodeId, String> now = new TreeMap<>();
+            stopped.forEach((member, last) -> {
+                if (last < upTo) {
+                    now.put(member, "it is behind");
+                }
+            });
+            return now;
+        }
+
+        @Override
+        public List<FilePath> paths(long upTo, @Nullable FilePath after) {
+            pages++;
+            if (after == null) {
+                return List.of(FilePath.of("all/a"));
+            }
+            return after.startsWith("all/") ? List.of(FilePath.of("hot/a")) : List.of();
+        }
+
+        @Override
+        public boolean wantsAll(NodeId member) {
+            return !filtered.contains(member);
+        }
+
+        @Override
+        public BitSet excluded(NodeId member, List<FilePath> paths) throws IOException {
+            if (stopped.containsKey(member)) {
+                throw new IOException("Connection refused");
+            }
+            BitSet excluded = new BitSet();
+            excluded.set(0, filtered.contains(member) && paths.get(0).startsWith("hot/"));
+            return excluded;
+        }
+
+        @Override
         public Map<NodeId, String> lacking(long upTo) {
             Map<NodeId, String> now = new TreeMap<>();
             lacking.forEach((member, from) -> {
@@ -90,6 +142,10 @@ final class MemberChangeTest {
         public void set(Members present, Members next) throws IOException {
             if (!hasLeader) {
                 throw new IOException("client-1 failed SetConfigurationRequest");
+            }
+            if (rejections > 0) {
+                rejections--;
+                throw new IOException("Another change is in progress");
             }
             if (!present.equals(members)) {
                 throw new IOException("The members have changed");
@@ -125,6 +181,109 @@ final class MemberChangeTest {
 
     private void remove(String id) throws Exception {
         change().remove(RaftPeerId.valueOf(id), WAIT);
+    }
+
+    private void stops(String member) {
+        group.stopped.put(NodeId.of(member), group.index);
+    }
+
+    private void excludeHotFiles(String... members) {
+        Stream.of(members).map(NodeId::of).forEach(group.filtered::add);
+    }
+
+    @Test
+    void aWorkingVoterIsNotRemovedInPlaceOfALostOneEvenByForce() throws Exception {
+        stops("c");
+        for (MemberChange change : List.of(change(), change().force())) {
+            assertThatThrownBy(() -> change.remove(RaftPeerId.valueOf("b"), WAIT))
+                    .hasMessage(
+                            "b was not removed: the group would stop, because it would need 2 of 2 voters, and only 1 of"
+                                    + " them can follow the log. c: it is behind. Nothing was changed. b works: did you mean c?"
+                                    + " Otherwise repair or remove c first");
+        }
+        remove("c");
+        assertThat(group.members).isEqualTo(voters("a", "b"));
+    }
+
+    @Test
+    void aMissingQuorumIsReportedBeforeMissingFiles() {
+        stops("c");
+        lacks("a");
+        lacks("c");
+        assertThatThrownBy(() -> remove("b"))
+                .hasMessageContaining("did you mean c?")
+                .hasMessageNotContaining("--force");
+    }
+
+    @Test
+    void aNewVoterCountsForTheQuorumButCannotMakeUpForTwo() throws Exception {
+        stops("b");
+        stops("c");
+        assertThatThrownBy(() -> change().force().add(peer("d"), WAIT))
+                .hasMessageContaining("need 3 of 4 voters, and only 2")
+                .hasMessageEndingWith("Repair or remove b or c first");
+        pauses.add(() -> group.stopped.remove(NodeId.of("b")));
+        add();
+        assertThat(group.members.voters()).hasSize(4);
+    }
+
+    @Test
+    void eachRequestHasItsOwnProofOfTheQuorum() {
+        group.rejections = 1;
+        pauses.add(() -> stops("c"));
+        assertThatThrownBy(() -> change().force().remove(RaftPeerId.valueOf("b"), WAIT))
+                .hasMessageContaining("c: it is behind")
+                .hasMessageContaining("may still happen");
+        assertThat(group.members.voters()).hasSize(3);
+    }
+
+    /** The voter a applies the first entry and stops. Much later, c returns. */
+    @Test
+    void aProofExpires() {
+        stops("c");
+        pauses.add(() -> stops("a"));
+        pauses.add(() -> group.stopped.put(NodeId.of("c"), 0L));
+        time.schedule(Duration.ofSeconds(20), () -> group.stopped.remove(NodeId.of("c")));
+        assertThatThrownBy(() -> change().force().remove(RaftPeerId.valueOf("b"), WAIT))
+                .hasMessageContaining("log. a: it is behind. Nothing");
+    }
+
+    @Test
+    void aVoterThatExcludesAFileDoesNotCountAsHavingIt() throws Exception {
+        group.members = voters("a", "b", "c", "d", "e");
+        excludeHotFiles("d", "e");
+        remove("a");
+        assertThatThrownBy(() -> remove("b"))
+                .hasMessageContaining("b was not removed: hot/a must be on 2 of the remaining voters, but is on 1."
+                        + " d: its filter excludes the file; e: its filter excludes the file");
+        assertThatThrownBy(() -> change().add(peer("f"), WAIT))
+                .hasMessageContaining("hot/a must be on 3 of the remaining voters, but is on 2");
+        change().force().remove(RaftPeerId.valueOf("b"), WAIT);
+        assertThat(group.members).isEqualTo(voters("c", "d", "e"));
+    }
+
+    @Test
+    void aFileWithFewCopiesDoesNotPreventAChangeThatTakesNoneAway() throws Exception {
+        excludeHotFiles("b", "c");
+        add();
+        excludeHotFiles("d");
+        remove("b");
+        assertThat(group.members).isEqualTo(voters("a", "c", "d"));
+    }
+
+    @Test
+    void aSilentVoterMayHaveTheLastCopies() {
+        group.members = voters("a", "b", "c", "d");
+        excludeHotFiles("b", "c");
+        stops("d");
+        assertThatThrownBy(() -> remove("d")).hasMessageContaining("hot/a must be on 2");
+    }
+
+    @Test
+    void noFileIsExaminedIfEnoughVotersHaveNoFilter() throws Exception {
+        excludeHotFiles("b");
+        remove("c");
+        assertThat(group.pages).isZero();
     }
 
     /** A put that relied on the earlier voters must not take effect later. */

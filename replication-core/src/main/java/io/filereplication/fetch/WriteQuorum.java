@@ -1,5 +1,6 @@
 package io.filereplication.fetch;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.ManifestView;
@@ -177,7 +178,7 @@ public final class WriteQuorum {
 
     /**
      * Completes when enough voters hold each of these files, with the round of their promises. Fails with {@link TooFewCopiesException} if
-     * too few voters can hold a file.
+     * too few voters can hold a file, or with {@link ChangeRefusedException} if the reason is that this node is not a member.
      *
      * @param copies the number of voters that must hold each file; 0 means a majority
      * @param isHere true if this node already holds the files
@@ -397,8 +398,18 @@ public final class WriteQuorum {
             }
         }
         if (failure != null) {
-            wanted.call.done.completeExceptionally(failure);
+            wanted.call.done.completeExceptionally(
+                    membership.members().contains(self) ? failure : notMember(wanted.file));
         }
+    }
+
+    /** Members hold no files for an outsider, so their reasons would mislead. */
+    private ChangeRefusedException notMember(FileToHold file) {
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.NOT_SENT,
+                file.path() + " cannot be replicated, because " + self
+                        + " is not a member of the group: it is still joining, or was removed. Wait until it has joined, or use a member",
+                Map.of());
     }
 
     private boolean mayHold(Question question) {

@@ -101,6 +101,15 @@ class WriteQuorumTest {
     }
 
     @Test
+    void aNodeThatIsStillJoiningDoesNotBlameTheMembers() {
+        voters.clear();
+        assertThat(put(10))
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .withMessageContaining("a is not a member of the group: it is still joining");
+    }
+
+    @Test
     void aListenerIsAskedAndDoesNotCount() {
         manifest.round(4);
         hasRound(LISTENER, 4);
