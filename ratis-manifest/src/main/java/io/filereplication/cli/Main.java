@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.Console;
@@ -199,7 +200,7 @@ public final class Main {
                     + "' cannot be a file name under this locale: run 'export LC_ALL=C.UTF-8' first");
             return ExitCode.USAGE.number();
         }
-        err.println("The command failed: " + failure
+        err.println("The command failed: " + Reasons.of(failure)
                 + (verbose ? "" : ". Run it again with --verbose to see the stack trace"));
         if (verbose) {
             failure.printStackTrace(err);

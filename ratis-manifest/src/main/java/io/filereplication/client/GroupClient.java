@@ -1,6 +1,7 @@
 package io.filereplication.client;
 
 import io.filereplication.NodeId;
+import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
 import java.io.IOException;
 import java.util.Collection;
@@ -152,7 +153,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         return send(member, question)
                 // If a connection broke while it was idle, the next request fails. So it is sent again on a new
                 // connection.
-                .exceptionallyCompose(failure -> causeOf(failure) instanceof AlreadyClosedException
+                .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof AlreadyClosedException
                         ? send(member, question)
                         : CompletableFuture.failedFuture(failure))
                 .exceptionally(failure -> {
@@ -167,19 +168,16 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                 });
     }
 
-    /**
-     * The reason for people. Mostly the innermost message, without the system call that Netty puts in front:
-     * {@code finishConnect(..) failed with error(-111): }.
-     */
+    /** The reason for people. */
     private static String reasonOf(Throwable failure) {
-        Throwable root = rootOf(failure);
+        Throwable root = Reasons.root(failure);
         if (root instanceof AlreadyClosedException) {
             return "the connection was closed";
         }
         if (root instanceof ServerNotReadyException) {
             return "it is starting or stopping";
         }
-        return String.valueOf(root.getMessage()).replaceFirst("^\\w+\\(\\.\\.\\) failed[^:]*: ", "");
+        return Reasons.of(root);
     }
 
     private CompletableFuture<RaftClientReply> send(NodeId member, ByteString question) {
@@ -206,18 +204,6 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                             return CompletableFuture.failedFuture(failure);
                         },
                         worker);
-    }
-
-    private static Throwable causeOf(Throwable failure) {
-        return failure instanceof CompletionException && failure.getCause() != null ? failure.getCause() : failure;
-    }
-
-    private static Throwable rootOf(Throwable failure) {
-        Throwable root = failure;
-        while (root.getCause() != null && root.getCause() != root) {
-            root = root.getCause();
-        }
-        return root;
     }
 
     /**

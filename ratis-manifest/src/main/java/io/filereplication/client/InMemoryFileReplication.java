@@ -15,6 +15,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
@@ -220,7 +221,7 @@ public class InMemoryFileReplication implements FileReplication {
                 }
             }
         } catch (IOException e) {
-            throw new StorageException("The view " + directory + " could not be made: " + e, e);
+            throw new StorageException("The view " + directory + " could not be made: " + Reasons.of(e), e);
         }
         return files;
     }

@@ -10,6 +10,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.Lsn;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.store.PendingFile;
@@ -305,7 +306,7 @@ final class LocalFileChange implements FileChange {
                             submit(change.inRound(round), done);
                             submitted = true;
                         } else if (failure != null) {
-                            done.completeExceptionally(LocalFileReplication.causeOf(failure));
+                            done.completeExceptionally(Reasons.unwrap(failure));
                         }
                     } finally {
                         if (!submitted) {

@@ -15,6 +15,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Surplus;
@@ -28,7 +29,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
@@ -135,7 +135,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
                         if (failure == null) {
                             done.complete(entry);
                         } else {
-                            done.completeExceptionally(causeOf(failure));
+                            done.completeExceptionally(Reasons.unwrap(failure));
                         }
                     });
                 }
@@ -156,10 +156,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
             filling.fill(change);
             return change.submit().thenApply(entries -> entries.get(0));
         }
-    }
-
-    static Throwable causeOf(Throwable failure) {
-        return failure instanceof CompletionException && failure.getCause() != null ? failure.getCause() : failure;
     }
 
     /** Runs {@code task} on a worker. If the queue of tasks is full, {@code future} fails. */
@@ -211,7 +207,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
             return change.submit()
                     .thenApply(none -> true)
                     .exceptionallyComposeAsync(
-                            failure -> causeOf(failure) instanceof ChangeRefusedException refused
+                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException refused
                                             && refused.reason() == ChangeRefusedException.Reason.CONFLICT
                                     ? deletePresent(path)
                                     : CompletableFuture.failedFuture(failure),
@@ -236,7 +232,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         try {
             var unused = node.writer().endRound(round).answer().get();
         } catch (ExecutionException e) {
-            throw new IOException("The round could not be ended: " + causeOf(e).getMessage(), e);
+            throw new IOException("The round could not be ended: " + Reasons.of(e), e);
         }
         return node.manifest().appliedIndex();
     }
@@ -383,7 +379,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
                                     node.puller().runCatchUp();
                                     done.complete(null);
                                 } else {
-                                    done.completeExceptionally(causeOf(failure));
+                                    done.completeExceptionally(Reasons.unwrap(failure));
                                 }
                             } catch (StorageException | RuntimeException e) {
                                 done.completeExceptionally(e);
@@ -438,7 +434,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         try {
             return future.get();
         } catch (ExecutionException e) {
-            Throwable cause = causeOf(e.getCause() == null ? e : e.getCause());
+            Throwable cause = Reasons.unwrap(e);
             if (cause instanceof IOException failure) {
                 throw failure;
             }

@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
 import io.filereplication.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -143,7 +144,7 @@ final class TreeRegistration {
         for (int i = 0; i < batch.size(); i++) {
             FilePath path = batch.get(i);
             Throwable failure = files.get(i).handle((entry, why) -> why).join();
-            Throwable cause = failure == null ? null : LocalFileReplication.causeOf(failure);
+            Throwable cause = failure == null ? null : Reasons.unwrap(failure);
             if (cause == null) {
                 registered++;
             } else if (cause instanceof ChangeRefusedException conflict

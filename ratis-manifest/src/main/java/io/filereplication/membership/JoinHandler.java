@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinAnswer;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
@@ -110,7 +111,7 @@ public final class JoinHandler {
                     voters.stream().map(RaftPeer::getId).toList());
             result = "it is a member";
         } catch (IOException | IllegalArgumentException e) {
-            result = String.valueOf(e.getMessage());
+            result = Reasons.of(e);
             log.failure(LOG, "did not add {}, which asked for it: {}", asking.getId(), result);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

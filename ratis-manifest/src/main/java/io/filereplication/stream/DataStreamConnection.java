@@ -4,6 +4,7 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilentPeerException;
+import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -293,10 +294,10 @@ final class DataStreamConnection {
                 retire();
                 if (silent) {
                     // Ratis's idle timeout. If the connection was reset meanwhile, Ratis reports the same timeout.
-                    throw new SilentPeerException("No data arrived on " + name + ": " + e.getCause(), e);
+                    throw new SilentPeerException("No data arrived on " + name + ": " + Reasons.of(e), e);
                 }
                 throw new FetchException(
-                        FetchException.Kind.UNREACHABLE, "The answer on " + name + " broke off: " + e.getCause(), e);
+                        FetchException.Kind.UNREACHABLE, "The answer on " + name + " broke off: " + Reasons.of(e), e);
             }
         }
 
@@ -317,7 +318,7 @@ final class DataStreamConnection {
             } catch (ExecutionException e) {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
-                        "No connection " + name + " at " + address() + ": " + e.getCause(),
+                        "No connection " + name + " at " + address() + ": " + Reasons.of(e),
                         e);
             }
         }

@@ -3,6 +3,7 @@ package io.filereplication.upgrade;
 import io.filereplication.NodeId;
 import io.filereplication.client.Writer;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import java.io.IOException;
@@ -177,9 +178,8 @@ public final class FormatUpgrade {
         try {
             var unused = writer.enableFormat(newestFormat).answer().get();
         } catch (ExecutionException e) {
-            Throwable cause = e.getCause() == null ? e : e.getCause();
             throw new IOException(
-                    "Log format " + newestFormat + " is not enabled yet: " + cause.getMessage() + ". Try again", e);
+                    "Log format " + newestFormat + " is not enabled yet: " + Reasons.of(e) + ". Try again", e);
         }
         return manifest.enabledFormat();
     }

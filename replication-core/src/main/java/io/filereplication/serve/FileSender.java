@@ -7,6 +7,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.store.FileSource;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.BandwidthLimits;
@@ -98,7 +99,7 @@ final class FileSender {
                 // This thread is being stopped. BUSY makes the peer ask again.
                 return RefusalCode.BUSY;
             }
-            log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), e.toString());
+            log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), Reasons.of(e));
             return RefusalCode.FILE_NOT_HERE;
         }
         if (opening instanceof LocalFiles.Opening.Opened opened) {
@@ -148,7 +149,7 @@ final class FileSender {
                 // This thread is being stopped. The file itself may be fine.
                 throw interrupted("reading " + wanted.path(), e);
             }
-            doubt(wanted, "reading the file for " + peer + " failed: " + e);
+            doubt(wanted, "reading the file for " + peer + " failed: " + Reasons.of(e));
             return false;
         }
     }
@@ -196,7 +197,7 @@ final class FileSender {
         try {
             files.doubt(wanted.path(), wanted.sha256());
         } catch (StorageException e) {
-            log.failure(LOG, "cannot mark {} for verification: {}", wanted.path(), e.toString());
+            log.failure(LOG, "cannot mark {} for verification: {}", wanted.path(), Reasons.of(e));
         }
         var unused = isHashedSoon.test(wanted);
     }

@@ -1,5 +1,6 @@
 package io.filereplication.node.command;
 
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
@@ -71,7 +72,7 @@ final class Conversation {
                 return;
             } catch (RuntimeException e) {
                 LOG.warn("{}: a command failed", requests, e);
-                send(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + e, Failures.trace(e)));
+                send(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + Reasons.of(e), Failures.trace(e)));
                 return;
             }
         }

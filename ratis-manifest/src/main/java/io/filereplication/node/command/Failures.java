@@ -6,6 +6,7 @@ import io.filereplication.FileNotRegisteredException;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.MemberChangeException;
@@ -13,7 +14,6 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
@@ -25,15 +25,11 @@ final class Failures {
     private Failures() {}
 
     static CommandFailure of(Throwable failure) {
-        Throwable cause = failure;
-        while ((cause instanceof ExecutionException || cause instanceof CompletionException)
-                && cause.getCause() != null) {
-            cause = cause.getCause();
-        }
+        Throwable cause = Reasons.unwrap(failure);
         if (cause instanceof CommandFailure known) {
             return known;
         }
-        String message = cause.getMessage() == null ? cause.toString() : cause.getMessage();
+        String message = Reasons.of(cause);
         if (cause instanceof FileNotRegisteredException) {
             return new CommandFailure(ExitCode.NOT_FOUND, message + ": 'ls' lists the registered files", cause);
         }
@@ -73,12 +69,13 @@ final class Failures {
         if (cause instanceof AccessDeniedException) {
             return new CommandFailure(
                     ExitCode.FAILED,
-                    "The node's user may not use " + message + ": give that user the permission, or name another place",
+                    "The node's user may not use " + cause.getMessage()
+                            + ": give that user the permission, or name another place",
                     cause);
         }
         if (cause instanceof FileAlreadyExistsException) {
             return new CommandFailure(
-                    ExitCode.FAILED, message + " is in the way: move it away, or name another place", cause);
+                    ExitCode.FAILED, cause.getMessage() + " is in the way: move it away, or name another place", cause);
         }
         if (cause instanceof TimeoutException) {
             return new CommandFailure(
