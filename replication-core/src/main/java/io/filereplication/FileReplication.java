@@ -98,21 +98,49 @@ public interface FileReplication {
     OpenFile open(FilePath path) throws IOException, StorageException;
 
     /**
-     * Creates a directory that shows one consistent set of this node's published files: those whose paths begin with
-     * {@code prefix}, as they are between two changes. Later puts and deletes do not change the directory. The files are hard
-     * links under the same paths.
+     * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix}, except
+     * the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the directory. The files
+     * are hard links under the same paths.
+     *
+     * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed changes.
+     * Blocks until the files of that index are here. This node fetches them even if later changes replace them, so writers need
+     * not pause.
      *
      * <p>Never write to these files. Deleted files use disk space until you delete the directory. This node publishes no files
      * while it makes the links, which takes about a second for 100,000 files.
      *
      * @param directory must not exist yet; outside the storage root, on the same file system
+     * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is missing, this
+     *     node has not reached a leader since its start, or it has unregistered files of another history
+     */
+    default View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException {
+        throw new UnsupportedOperationException("a view with its log index");
+    }
+
+    /**
+     * The content of a view.
+     *
+     * @param logIndex the view shows the manifest after this log entry
+     * @param files the entries of the files in the view, in path order
+     * @param excluded the number of entries with the prefix that this node's filter excludes
+     */
+    record View(long logIndex, List<FileEntry> files, long excluded) {
+        public View {
+            files = List.copyOf(files);
+        }
+    }
+
+    /**
+     * Like {@link #view(String, Path, Duration)}, but waits only for missing files, and at most 30 s.
+     *
      * @return the number of files in the directory
-     * @throws StorageException of the kind {@link StorageException.Kind#BUSY} while this node catches up, because its files
-     *     may show only a part of a change
      */
     int view(String prefix, Path directory) throws StorageException;
 
-    /** A number that changes whenever files are published or removed here, also across restarts. Then create a new {@link #view}. */
+    /**
+     * A number that changes whenever files are registered, deleted, published or removed here, also across restarts. Then create a
+     * new {@link #view}.
+     */
     long lastSwitch();
 
     /**
@@ -157,6 +185,10 @@ public interface FileReplication {
     /**
      * Deleted files that {@link FileChange#restore} can register again: this node still keeps their bytes, and their paths are
      * unregistered. Sorted by path, then by the time of the delete.
+     *
+     * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history that this
+     * manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered entry after
+     * {@link FileChange#restore}.
      *
      * <p>A node keeps deleted files for a day, unless it needs the space.
      */

@@ -84,8 +84,8 @@ final class Commit {
         }
     }
 
-    void restore(String path) throws CommandFailure {
-        change.addRestores(Paths.bytes(path));
+    void restore(String path, boolean mayReplace) throws CommandFailure {
+        change.addRestores(Paths.bytes(path)).setRestoresReplace(mayReplace);
     }
 
     void delete(String path) throws CommandFailure {

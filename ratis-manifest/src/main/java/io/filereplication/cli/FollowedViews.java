@@ -89,12 +89,20 @@ final class FollowedViews {
         return directory.resolve(CURRENT);
     }
 
-    /** Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. */
+    /**
+     * Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. If that fails, for
+     * example on a full disk, deletes the view.
+     */
     void lead(Path view) throws IOException {
         Path link = directory.resolve("." + CURRENT);
-        Files.deleteIfExists(link);
-        Files.createSymbolicLink(link, view.getFileName());
-        Files.move(link, current(), StandardCopyOption.ATOMIC_MOVE);
+        try {
+            Files.deleteIfExists(link);
+            Files.createSymbolicLink(link, view.getFileName());
+            Files.move(link, current(), StandardCopyOption.ATOMIC_MOVE);
+        } catch (IOException e) {
+            delete(view);
+            throw e;
+        }
     }
 
     /** Deletes the views that were replaced more than an hour ago, but never the one to which {@code current} leads. */

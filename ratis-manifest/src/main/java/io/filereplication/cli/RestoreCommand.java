@@ -60,7 +60,8 @@ final class RestoreCommand extends ControlCommand {
     @Option(
             names = "--replace",
             description =
-                    "With --from: replaces registered files that differ. Without it, their names are shown and nothing is done.")
+                    "With --from: replaces registered files that differ. Without it, their names are shown and nothing is done. "
+                            + "With PATH alone: restores a file of a former history over the registered one; 'status' names such files.")
     private boolean replace;
 
     @Mixin
@@ -75,8 +76,9 @@ final class RestoreCommand extends ControlCommand {
         if (from != null && list == null) {
             return restore(Backup.find(from));
         }
-        if (from != null || replace) {
-            throw new CommandFailure(ExitCode.USAGE, "--replace needs --from, and --list is for deleted files only");
+        if (list != null && (from != null || replace)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--list is for deleted files only, and takes neither --from nor --replace");
         }
         if (paths.isEmpty() == (list == null)) {
             throw new CommandFailure(
@@ -86,7 +88,7 @@ final class RestoreCommand extends ControlCommand {
             return list(list);
         }
         for (String path : paths) {
-            commit.restore(path);
+            commit.restore(path, replace);
         }
         return commit.run(this);
     }

@@ -19,11 +19,13 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "view",
         description = {
-            "Makes a directory with one consistent set of this node's files, as hard links. Only read these files.",
+            "Makes a directory with the files of one log index, as hard links. Only read these files.",
             "With --follow, DIRECTORY/current always points to the newest such directory."
         },
         mixinStandardHelpOptions = true)
 final class ViewCommand extends ControlCommand {
+    private static final Duration MAX_DOUBLED = Duration.ofHours(12);
+
     @Parameters(
             index = "0",
             paramLabel = "PREFIX",
@@ -53,7 +55,8 @@ final class ViewCommand extends ControlCommand {
             names = "--wait",
             paramLabel = "DURATION",
             defaultValue = "60s",
-            description = "How long to wait while the node catches up; default: ${DEFAULT-VALUE}.")
+            description =
+                    "How long to wait for missing files; --follow doubles it after a timeout. Default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofSeconds(60);
 
     ViewCommand(Streams streams) {
@@ -64,16 +67,18 @@ final class ViewCommand extends ControlCommand {
     public Integer call() throws CommandFailure, IOException {
         Path target = directory.toAbsolutePath().normalize();
         if (!follow) {
-            print(target, view(target, 0));
+            print(target, view(target, 0, wait));
             return ExitCode.OK.number();
         }
         FollowedViews views = new FollowedViews(target, System::nanoTime);
         long last = 0;
+        Duration timeout = wait;
         boolean isAway = false;
         while (!Thread.currentThread().isInterrupted()) {
             Path next = views.next();
             try {
-                Map<String, Long> made = view(next, last);
+                Map<String, Long> made = view(next, last, timeout);
+                timeout = wait;
                 last = made.getOrDefault("switch", 0L);
                 isAway = false;
                 if (made.containsKey("files")) {
@@ -84,6 +89,11 @@ final class ViewCommand extends ControlCommand {
                 // The node is down or catching up. The current view stays valid.
                 if (e.code() != ExitCode.NO_NODE && e.code() != ExitCode.TIMED_OUT && e.code() != ExitCode.UNKNOWN) {
                     throw e;
+                }
+                if (e.code() == ExitCode.TIMED_OUT && timeout.compareTo(MAX_DOUBLED) < 0) {
+                    // Otherwise a file that is rewritten often, and takes longer than the timeout, would stop the views
+                    // for good.
+                    timeout = timeout.multipliedBy(2).plusSeconds(1);
                 }
                 if (!isAway) {
                     streams.err().println(e.getMessage() + ". " + views.current() + " stays as it is");
@@ -96,7 +106,7 @@ final class ViewCommand extends ControlCommand {
         return ExitCode.OK.number();
     }
 
-    private Map<String, Long> view(Path target, long unless) throws CommandFailure {
+    private Map<String, Long> view(Path target, long unless, Duration timeout) throws CommandFailure {
         try (ControlClient client = node.connect();
                 Progress progress = output.progress(streams)) {
             DoneProto done = client.run(
@@ -105,7 +115,7 @@ final class ViewCommand extends ControlCommand {
                                     .setPrefix(prefix)
                                     .setDirectory(target.toString())
                                     .setUnless(unless)
-                                    .setWaitMillis(wait.toMillis()))
+                                    .setWaitMillis(timeout.toMillis()))
                             .build(),
                     reply -> progress.show(reply.getProgress()));
             return done.getTotalsMap();
@@ -118,9 +128,12 @@ final class ViewCommand extends ControlCommand {
             Map<String, Object> json = new LinkedHashMap<>();
             json.put("directory", view.toString());
             json.put("files", files);
+            ViewTotals.of(made).addTo(json);
             streams.out().println(Json.text(json));
         } else {
-            streams.out().println(view + " shows " + files + (files == 1 ? " file" : " files"));
+            streams.out()
+                    .println(view + " shows " + files + (files == 1 ? " file" : " files")
+                            + ViewTotals.of(made).text());
         }
         streams.requireWritten();
     }

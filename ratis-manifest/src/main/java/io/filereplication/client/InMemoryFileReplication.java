@@ -208,22 +208,32 @@ public class InMemoryFileReplication implements FileReplication {
 
     /** Writes copies of the files into the new {@code directory}. */
     @Override
-    public synchronized int view(String prefix, Path directory) throws StorageException {
-        int files = 0;
+    public View view(String prefix, Path directory, Duration timeout) throws StorageException {
+        return copy(prefix, directory);
+    }
+
+    @Override
+    public int view(String prefix, Path directory) throws StorageException {
+        return copy(prefix, directory).files().size();
+    }
+
+    private synchronized View copy(String prefix, Path directory) throws StorageException {
+        Manifest.Listing listing = manifest.list(prefix);
         try {
             Files.createDirectory(directory);
-            for (Map.Entry<FilePath, Content> file : contents.entrySet()) {
-                if (file.getKey().startsWith(prefix)) {
-                    Path target = directory.resolve(file.getKey().value());
-                    Files.createDirectories(target.getParent());
-                    Files.write(target, file.getValue().bytes().toByteArray());
-                    files++;
-                }
+            for (FileEntry file : listing.entries()) {
+                Path target = directory.resolve(file.path().value());
+                Files.createDirectories(target.getParent());
+                Files.write(
+                        target,
+                        Objects.requireNonNull(contents.get(file.path()))
+                                .bytes()
+                                .toByteArray());
             }
         } catch (IOException e) {
             throw new StorageException("The view " + directory + " could not be made: " + Reasons.of(e), e);
         }
-        return files;
+        return new View(listing.index(), listing.entries(), 0);
     }
 
     @Override

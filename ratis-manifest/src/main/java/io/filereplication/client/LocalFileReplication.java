@@ -16,11 +16,13 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.ManifestStatistics;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
@@ -45,6 +47,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class LocalFileReplication implements FileReplication, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileReplication.class);
+    private static final Duration VIEW_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration VIEW_POLL = Duration.ofMillis(50);
 
     private final LocalNode node;
     private final NodeLog log;
@@ -287,34 +291,60 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     }
 
     @Override
+    public View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException {
+        node.checkMayBlock();
+        try (PendingView pending = beginView(prefix)) {
+            return await(pending, Objects.requireNonNull(directory, "directory"), timeout);
+        }
+    }
+
+    @Override
     public int view(String prefix, Path directory) throws StorageException {
         return published(prefix, Objects.requireNonNull(directory, "directory")).size();
     }
 
     /**
-     * Returns the files of one {@link #view}, with their present attributes.
+     * Returns the files of one {@link #view(String, Path)}.
      *
      * @param directory where to make the view; null: makes none
      */
     public List<FileEntry> published(String prefix, @Nullable Path directory) throws StorageException {
-        List<FileEntry> files = node.files().view(prefix, directory, node.puller()::showsWholeChanges);
-        if (files == null) {
-            throw new StorageException(
-                    StorageException.Kind.BUSY,
-                    "This node is catching up, so a view could show half of a change: try again later");
+        try (PendingView pending = beginView(prefix)) {
+            boolean mayWait = pending.canProceed() && !node.manifest().isAnnouncing();
+            return await(pending, directory, mayWait ? VIEW_TIMEOUT : Duration.ZERO)
+                    .files();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new StorageException(StorageException.Kind.INTERRUPTED, "The view was interrupted", e);
         }
-        return files.stream()
-                .map(file -> {
-                    // The journal does not have later changes of the attributes.
-                    FileEntry now = node.manifest().get(file.path());
-                    return now != null && now.hasContentOf(file) ? now : file;
-                })
-                .toList();
+    }
+
+    /** Begins a view, for a caller that reports progress or copies the files. Never blocks. */
+    public PendingView beginView(String prefix) {
+        return new PendingView(node.manifest(), node.files(), node.puller(), prefix);
+    }
+
+    private View await(PendingView pending, @Nullable Path directory, Duration timeout)
+            throws StorageException, InterruptedException {
+        Deadline deadline = new Deadline(node.scheduler(), timeout);
+        while (true) {
+            View view = pending.poll(directory);
+            if (view != null) {
+                return view;
+            }
+            if (closed || deadline.isOver()) {
+                throw new StorageException(
+                        StorageException.Kind.BUSY, pending.obstacle() + ", so no view was made: try again later");
+            }
+            node.scheduler().sleep(VIEW_POLL);
+        }
     }
 
     @Override
     public long lastSwitch() {
-        return node.files().lastSwitch();
+        // A view may have a file that is deleted before this node publishes it, and then no switch follows.
+        ManifestStatistics manifest = node.manifest().statistics();
+        return node.files().lastSwitch() + manifest.changesDone() + manifest.replacements();
     }
 
     @Override
@@ -391,8 +421,9 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public List<DeletedFile> deleted(String prefix) {
+        Set<DeletedFile> displaced = Set.copyOf(node.files().displaced());
         return node.files().deleted(prefix).stream()
-                .filter(file -> node.manifest().get(file.entry().path()) == null)
+                .filter(file -> node.manifest().get(file.entry().path()) == null || displaced.contains(file))
                 .toList();
     }
 

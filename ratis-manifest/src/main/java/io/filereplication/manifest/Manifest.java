@@ -415,8 +415,28 @@ public final class Manifest implements ManifestView {
         if (limit < 1) {
             throw new IllegalArgumentException("A page cannot have " + limit + " entries: ask for at least 1");
         }
+        return entries(state, prefix, after, Math.min(limit, MAX_PAGE));
+    }
+
+    /**
+     * Returns all entries whose path begins with {@code prefix}, as they are at one log index. Unlike a sequence of pages, the
+     * result never has a part of a change. The index is at least the {@link #appliedIndex()} before this call. Does not delay apply.
+     */
+    public Listing list(String prefix) {
+        ManifestState from = state;
+        return from.read(prefix, () -> entries(from, prefix, null, Integer.MAX_VALUE));
+    }
+
+    /** Entries in path order, as they are after the log entry at {@code index}. */
+    public record Listing(long index, List<FileEntry> entries) {
+        public Listing {
+            entries = List.copyOf(entries);
+        }
+    }
+
+    private static List<FileEntry> entries(ManifestState from, String prefix, @Nullable FilePath after, int limit) {
         byte[] begin = prefix.getBytes(StandardCharsets.UTF_8);
-        ConcurrentNavigableMap<FilePath, FileEntry> rest = state.entries;
+        ConcurrentNavigableMap<FilePath, FileEntry> rest = from.entries;
         FilePath lowest = lowestWith(prefix);
         if (lowest != null && (after == null || lowest.compareTo(after) > 0)) {
             rest = rest.tailMap(lowest, true);
@@ -427,7 +447,7 @@ public final class Manifest implements ManifestView {
         for (FileEntry entry : rest.values()) {
             if (entry.path().startsWith(prefix)) {
                 page.add(entry);
-                if (page.size() == Math.min(limit, MAX_PAGE)) {
+                if (page.size() == limit) {
                     break;
                 }
             } else if (Arrays.compareUnsigned(entry.path().toUtf8(), begin) > 0) {

@@ -4,16 +4,24 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.manifest.Manifest.Listing;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangesProto;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +46,19 @@ final class ManifestState {
     private volatile long bytes;
     private volatile long appliedIndex;
     private volatile @Nullable SnapshotCut cut;
+    /** One for each running {@link #read}. */
+    private final List<Reader> readers = new CopyOnWriteArrayList<>();
+    /** The index of the last log entry whose changes have begun. */
+    private volatile long begunIndex = -1;
+    /** The index of the last log entry whose changes are all in {@link #entries}. */
+    private volatile long writtenIndex = -1;
+
+    /** An entry that the log entry at {@code index} has replaced or deleted. */
+    private record Overwritten(long index, FileEntry entry) {}
+
+    private static final class Reader {
+        final Queue<Overwritten> overwritten = new ConcurrentLinkedQueue<>();
+    }
 
     /** The state before the first log entry. */
     ManifestState() {
@@ -98,9 +119,53 @@ final class ManifestState {
      * @return true if the entry had an effect; a late or repeated entry has none
      */
     boolean apply(long index, NodeId node, LogEntryProto entry, List<Applied> changes, List<ByteString> application) {
-        return entry.hasOpen()
-                ? open(index, node, entry.getOpen())
-                : change(index, node, entry.getChanges(), changes, application);
+        if (entry.hasOpen()) {
+            return open(index, node, entry.getOpen());
+        }
+        begunIndex = index;
+        try {
+            return change(index, node, entry.getChanges(), changes, application);
+        } finally {
+            writtenIndex = index;
+        }
+    }
+
+    /**
+     * Returns the entries with {@code prefix} at one log index. Any thread may call this, and the apply thread never waits for it.
+     *
+     * @param scan reads these entries from {@link #entries}, while later log entries may change them
+     */
+    Listing read(String prefix, Supplier<List<FileEntry>> scan) {
+        Reader reader = new Reader();
+        readers.add(reader);
+        try {
+            // Keep this order: every log entry after the index begins later, and so finds the reader.
+            long applied = appliedIndex;
+            long begun = begunIndex;
+            long index = Math.max(applied, begun);
+            while (writtenIndex < begun) {
+                Thread.onSpinWait();
+            }
+            List<FileEntry> seen = scan.get();
+            SortedMap<FilePath, FileEntry> former = new TreeMap<>();
+            readers.remove(reader);
+            for (Overwritten old : reader.overwritten) {
+                FileEntry entry = old.entry();
+                if (old.index() > index
+                        && entry.lsn().index() <= index
+                        && entry.path().startsWith(prefix)) {
+                    former.put(entry.path(), entry);
+                }
+            }
+            List<FileEntry> found = new ArrayList<>(former.values());
+            seen.stream()
+                    .filter(entry -> entry.lsn().index() <= index && !former.containsKey(entry.path()))
+                    .forEach(found::add);
+            found.sort(Comparator.comparing(FileEntry::path));
+            return new Listing(index, found);
+        } finally {
+            readers.remove(reader);
+        }
     }
 
     /** A change that took effect, and the position of its first operation. */
@@ -138,7 +203,9 @@ final class ManifestState {
             List<Edit> planned = new ArrayList<>(1);
             Outcome outcome = new ChangePlan(this, node, change, planned).decide(index, ordinal);
             if (outcome == Outcome.DONE) {
-                planned.forEach(this::write);
+                for (Edit edit : planned) {
+                    write(index, edit);
+                }
                 changes.add(new Applied(new Lsn(index, ordinal), planned));
                 if (!change.getApplication().isEmpty()) {
                     application.add(change.getApplication());
@@ -164,12 +231,15 @@ final class ManifestState {
         return true;
     }
 
-    private void write(Edit edit) {
+    private void write(long index, Edit edit) {
         SnapshotCut running = cut;
         FileEntry before = edit.before();
         FileEntry after = edit.after();
         if (running != null) {
             running.save(edit.path(), before);
+        }
+        if (before != null && !readers.isEmpty()) {
+            readers.forEach(reader -> reader.overwritten.add(new Overwritten(index, before)));
         }
         if (after == null) {
             entries.remove(edit.path());

@@ -1,6 +1,7 @@
 package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -43,6 +44,16 @@ class FollowedViewsTest {
             return all.filter(each -> each.getFileName().toString().startsWith("view-"))
                     .toList();
         }
+    }
+
+    @Test
+    void aViewThatCannotBecomeCurrentIsDeleted() throws Exception {
+        Path first = make();
+        Files.createDirectories(directory.resolve(".current/in the way"));
+
+        assertThatThrownBy(this::make).isInstanceOf(IOException.class);
+
+        assertThat(present()).containsExactly(first);
     }
 
     @Test

@@ -197,6 +197,31 @@ class TreeCommandsTest {
     }
 
     @Test
+    void backupsAndViewsNameTheirLogIndex() throws Exception {
+        Path source = Files.writeString(work.resolve("source"), "x");
+        String lsn = ask("put", source.toString(), "indexed", "--json")
+                .succeeds()
+                .json()
+                .get(0)
+                .get("lsn")
+                .getAsString();
+        long put = Long.parseLong(lsn.replaceFirst("\\..*", ""));
+
+        Said local = ask("backup", work.resolve("backups").toString(), "--local", "--json")
+                .succeeds();
+        Said view = ask("view", "indexed", home.resolve("indexed").toString()).succeeds();
+
+        JsonObject backup = local.json().get(0);
+        assertThat(backup.get("log_index").getAsLong()).isGreaterThanOrEqualTo(put);
+        assertThat(backup.get("may_be_behind").getAsBoolean()).isTrue();
+        assertThat(local.err()).contains("may be behind");
+        assertThat(Files.readAllLines(Path.of(backup.get("directory").getAsString(), ".filereplication/files"))
+                        .get(0))
+                .contains("\"format\":1,", "\"log_index\":" + backup.get("log_index"));
+        assertThat(view.out()).contains("shows 1 file, at log index ");
+    }
+
+    @Test
     void aBackupThatCannotBeWrittenSaysWhy() throws Exception {
         Path file = Files.writeString(work.resolve("file"), "x");
 

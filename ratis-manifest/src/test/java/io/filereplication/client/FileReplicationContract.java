@@ -277,6 +277,18 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void aViewNamesItsLogIndexAndItsEntries() throws Exception {
+        FileEntry entry = put("indexed/a", "old");
+
+        FileReplication.View view = files().view("indexed/", outside.resolve("indexed"), Duration.ofSeconds(30));
+        FileEntry later = put("indexed/a", "new");
+
+        assertThat(view.files()).containsExactly(entry);
+        assertThat(view.logIndex()).isBetween(entry.lsn().index(), later.lsn().index() - 1);
+        assertThat(outside.resolve("indexed/indexed/a")).hasContent("old");
+    }
+
+    @Test
     void awaitingAFileEndsWithItsPutOrInTime() throws Exception {
         CompletableFuture<FileEntry> awaited = files().awaitLocal(FilePath.of("await/a"), Duration.ofSeconds(30));
         FileEntry entry = put("await/a", "text");

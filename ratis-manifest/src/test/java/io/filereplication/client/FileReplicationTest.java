@@ -7,12 +7,15 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.ChangeRefusedException.Reason;
+import io.filereplication.DeletedFile;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FileReplication.TreeResult;
+import io.filereplication.FileReplication.View;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
@@ -699,6 +702,87 @@ final class FileReplicationTest {
         assertThat(node.files.deleted(""))
                 .extracting(file -> file.entry().path())
                 .containsExactly(A);
+    }
+
+    @Test
+    void aFileOfAFormerHistoryThatTheManifestReplacesIsNamedAndCanBeRestored() throws Exception {
+        node.startPulling();
+        put(A, "replaced in the former history".getBytes(StandardCharsets.UTF_8))
+                .join();
+        FileEntry former = put(A, BYTES).join();
+        node.puller.close();
+        node = new OneNodesFiles(node.storage.kill(), new FakeLog(), ReplicationFilter.ALL);
+        node.startPulling();
+        FileEntry older = put(A, "older".getBytes(StandardCharsets.UTF_8)).join();
+        node.puller.close();
+        node = new OneNodesFiles(node.storage.kill(), node.log, ReplicationFilter.ALL);
+        node.startPulling();
+        node.collect();
+
+        assertThat(node.puller.problem().orElseThrow()).contains("may be newer: d/a.", "'restore --replace PATH'");
+        assertThat(node.files.deleted("")).extracting(DeletedFile::entry).containsExactly(former);
+        try (FileChange change = node.files.change()) {
+            CompletableFuture<?> restored = change.restore(
+                            node.files.deleted("").get(0))
+                    .expect(A, older)
+                    .commitAsync();
+            node.time.runReady();
+            assertThat(restored).isCompleted();
+        }
+        assertThat(node.published(A)).isEqualTo(BYTES);
+    }
+
+    @Test
+    void aViewWaitsForItsIndexAndLeavesOutWhatTheFilterExcludes() throws Exception {
+        node.close();
+        node = new OneNodesFiles((path, attributes) -> !path.startsWith("cold/"));
+        try (PendingView view = node.files.beginView("")) {
+            assertThat(view.poll(null)).isNull();
+            assertThat(view.obstacle()).contains("has not reached a leader");
+            node.startPulling();
+            FileEntry own = put(A, BYTES).join();
+            registerElsewhere(FilePath.of("cold/b"), "excluded");
+
+            assertThat(view.poll(null)).isEqualTo(new View(node.log.manifest.appliedIndex(), List.of(own), 1));
+        }
+    }
+
+    /** The first file is missing here when the second is deleted, so the published files have neither. */
+    @Test
+    void aViewNeverShowsADeleteWithoutTheEarlierPut() throws Exception {
+        node.startPulling();
+        FileEntry old = put(A, BYTES).join();
+        try (PendingView before = node.files.beginView("");
+                PendingView after = node.files.beginView("")) {
+            assertThat(before.poll(null)).isNotNull();
+            long lastSwitch = node.files.lastSwitch();
+            registerElsewhere(FilePath.of("new"), "not here yet");
+            assertThat(node.files.lastSwitch()).isNotEqualTo(lastSwitch);
+            delete(A).join();
+
+            assertThat(node.published(A)).isNull();
+            assertThat(before.poll(null).files()).containsExactly(old);
+            assertThat(after.poll(null)).isNull();
+            assertThat(after.obstacle()).contains("does not have new");
+        }
+    }
+
+    @Test
+    void withoutALeaderThePublishedFilesHaveAnIndexOnlyIfTheyEqualTheManifest() throws Exception {
+        node.startPulling();
+        FileEntry entry = put(A, BYTES).join();
+        try (PendingView view = node.files.beginView("")) {
+            view.choosePublished();
+            assertThat(view.poll(null)).isEqualTo(new View(node.log.manifest.appliedIndex(), List.of(entry), 0));
+        }
+        node.puller.close();
+        node = new OneNodesFiles(node.storage.kill(), new FakeLog(), ReplicationFilter.ALL);
+
+        try (PendingView view = node.files.beginView("")) {
+            assertThat(view.canProceed()).isFalse();
+            view.choosePublished();
+            assertThat(view.poll(null)).isEqualTo(new View(PendingView.NO_INDEX, List.of(entry), 0));
+        }
     }
 
     @Test

@@ -4,6 +4,7 @@ import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -65,11 +66,12 @@ public interface Disk extends AutoCloseable {
     void link(String name, String other) throws StorageException;
 
     /**
-     * Creates a directory outside the root with hard links to these files, under the same relative paths.
+     * Creates a directory outside the root with hard links to files.
      *
+     * @param links for each relative path in the directory, the name of the file below the root
      * @throws StorageException if the directory exists or is on another file system; nothing is left behind
      */
-    default void show(List<String> names, Path directory) throws StorageException {
+    default void show(Map<String, String> links, Path directory) throws StorageException {
         throw new StorageException(StorageException.Kind.NO_LINKS, this + " cannot create a view in " + directory);
     }
 

@@ -29,6 +29,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -330,7 +331,7 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
-    public void show(List<String> names, Path directory) throws StorageException {
+    public void show(Map<String, String> links, Path directory) throws StorageException {
         Path target = directory.toAbsolutePath().normalize();
         boolean made = false;
         boolean whole = false;
@@ -344,12 +345,12 @@ public final class LocalDisk implements Disk {
             Files.createDirectory(target);
             made = true;
             Set<Path> directories = new HashSet<>();
-            for (String name : names) {
-                Path link = target.resolve(name);
+            for (Map.Entry<String, String> each : links.entrySet()) {
+                Path link = target.resolve(each.getKey());
                 if (directories.add(link.getParent())) {
                     Files.createDirectories(link.getParent());
                 }
-                Files.createLink(link, place(name));
+                Files.createLink(link, place(each.getValue()));
             }
             whole = true;
         } catch (FileAlreadyExistsException e) {
@@ -359,16 +360,44 @@ public final class LocalDisk implements Disk {
                     e.getFile() + " does not exist: "
                             + (made ? "the files of a view must be on this node" : "create this directory first"),
                     e);
-        } catch (IOException | UnsupportedOperationException e) {
-            throw new StorageException(
-                    StorageException.Kind.NO_LINKS,
-                    "The files in " + root + " cannot be linked into " + target
-                            + ": both must be on the same file system with hard links, and have the same owner",
-                    e);
+        } catch (IOException e) {
+            if (isFull(target, e)) {
+                throw new StorageException(
+                        StorageException.Kind.NO_ROOM, "Cannot create " + target + ", because its disk is full", e);
+            }
+            throw made
+                    ? noLinks(target, e)
+                    : new StorageException(
+                            "Cannot create " + target + ": " + reason(e)
+                                    + ". The node's user must be able to write there",
+                            e);
+        } catch (UnsupportedOperationException e) {
+            throw noLinks(target, e);
         } finally {
             if (made && !whole) {
                 deleteTree(target);
             }
+        }
+    }
+
+    private StorageException noLinks(Path target, Exception cause) {
+        return new StorageException(
+                StorageException.Kind.NO_LINKS,
+                "The files in " + root + " cannot be linked into " + target
+                        + ": both must be on the same file system with hard links, and have the same owner",
+                cause);
+    }
+
+    /** Only the message tells of exhausted inodes and quotas. It depends on the locale, so the free space is checked too. */
+    private static boolean isFull(Path target, IOException failure) {
+        String reason = reason(failure);
+        try {
+            return reason.contains("No space left")
+                    || reason.contains("quota exceeded")
+                    || Files.getFileStore(target.getParent()).getUsableSpace() == 0;
+        } catch (IOException e) {
+            failure.addSuppressed(e);
+            return false;
         }
     }
 

@@ -61,6 +61,8 @@ final class Pull {
         SCAN,
         /** The file was here, but its bytes are gone or have changed. */
         DAMAGE,
+        /** A view needs the file, which may no longer be registered. */
+        VIEW,
         /** Somebody doubts or wants a file that is recorded here. The file is hashed first, and is missing only if its hash is wrong. */
         DOUBT
     }

@@ -91,7 +91,7 @@ final class PullAttempt {
     void begin() throws InterruptedException {
         FileEntry registered = puller.manifest.get(entry.path());
         boolean isRegistered = registered != null && registered.version().equals(entry.version());
-        if (!isRegistered && !puller.changes.awaits(entry)) {
+        if (!isRegistered && !puller.queue.isNeeded(entry)) {
             end(Verdict.GONE, "the manifest no longer has this version");
             return;
         }

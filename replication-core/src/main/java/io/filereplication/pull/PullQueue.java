@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * All pulls of one puller, and the lines in which pulls wait for a worker or a retry. A newer version of a file replaces an older one,
- * unless an unfinished change needs the older one.
+ * unless an unfinished change or view needs the older one.
  *
  * <pre>
  *   offer -> take -> PullWorker -> PublishQueue -> end
@@ -100,6 +100,11 @@ final class PullQueue {
         return pulls.getOrDefault(path, List.of());
     }
 
+    /** Returns true if an unfinished change or view needs this version, even if the manifest has a newer one. */
+    boolean isNeeded(FileEntry entry) {
+        return puller.changes.awaits(entry) || puller.pins.has(entry);
+    }
+
     // Offer.
 
     /** Adds a pull of {@code entry}, which replaces pulls of older versions. */
@@ -132,11 +137,11 @@ final class PullQueue {
         boolean freesPlace = false;
         for (Pull other : others) {
             Lsn known = other.entry.contentLsn();
-            if (known.equals(version) || (known.isAfter(version) && !puller.changes.awaits(entry))) {
+            if (known.equals(version) || (known.isAfter(version) && !isNeeded(entry))) {
                 offeredAgain(other, occasion);
                 return Offer.DUPLICATE;
             }
-            if (version.isAfter(known) && !puller.changes.awaits(other.entry)) {
+            if (version.isAfter(known) && !isNeeded(other.entry)) {
                 replaced.add(other);
                 foundByScan |= other.foundByScan;
                 freesPlace |= other.state() == State.QUEUED && kindOf(other.entry) == kind;
@@ -308,10 +313,10 @@ final class PullQueue {
         return true;
     }
 
-    /** Ends the pulls of {@code path}, except versions after {@code at} and versions that an unfinished change needs. */
+    /** Ends the pulls of {@code path}, except versions after {@code at} and versions that an unfinished change or view needs. */
     synchronized void deleted(FilePath path, Lsn at) {
         for (Pull pull : pullsOf(path)) {
-            if (!pull.entry.contentLsn().isAfter(at) && !puller.changes.awaits(pull.entry)) {
+            if (!pull.entry.contentLsn().isAfter(at) && !isNeeded(pull.entry)) {
                 supersede(pull, "deleted or not wanted since " + at);
             }
         }
@@ -319,8 +324,16 @@ final class PullQueue {
 
     /** Ends a pull whose version is no longer in the manifest. A pull in flight finds out by itself. */
     synchronized void outdated(Pull pull) {
-        if (!pull.state().isInFlight() && !puller.changes.awaits(pull.entry)) {
+        if (!pull.state().isInFlight() && !isNeeded(pull.entry)) {
             supersede(pull, "no longer in the manifest");
+        }
+    }
+
+    /** Ends the pull of a version that is no longer in the manifest, unless a change or another view needs it. */
+    synchronized void unpinned(FileEntry entry) {
+        Pull pull = find(entry);
+        if (pull != null && !isNeeded(entry)) {
+            supersede(pull, "no view needs it any more");
         }
     }
 
@@ -376,7 +389,7 @@ final class PullQueue {
                 List<Pull> all = pullsOf(path);
                 for (Pull pull : all) {
                     boolean isNewest = pull == all.get(all.size() - 1);
-                    if (!isNewest && !puller.changes.awaits(pull.entry)) {
+                    if (!isNewest && !isNeeded(pull.entry)) {
                         supersede(pull, "no change needs it any more");
                     } else if (pull.state() == State.AWAITS_CHANGE) {
                         puller.publishQueue.add(pull);

@@ -21,6 +21,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -65,6 +66,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     final PublishQueue publishQueue;
 
     // The other parts.
+    final Pins pins = new Pins();
     final Announcements announcements;
     final Readiness readiness;
     final Counters counters;
@@ -316,7 +318,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public List<FileEntry> awaited(FilePath path) {
-        return changes.awaited(path);
+        return Stream.concat(changes.awaited(path).stream(), pins.at(path).stream())
+                .toList();
     }
 
     // Requests.
@@ -419,7 +422,17 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return mayHold ? earlyFetch.hold(asker, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
     }
 
+    /** Fetches and keeps these versions until the result is closed. {@code entries} are in path order. Never blocks. */
+    public PinnedFiles pin(List<FileEntry> entries) {
+        return new PinnedFiles(entries, pins, queue, manifest, files);
+    }
+
     // State and statistics.
+
+    /** Returns true once this process's writer session is open. Until then the manifest may be older than the files, and nothing is pulled. */
+    public boolean isPulling() {
+        return hearsChanges;
+    }
 
     /**
      * Returns true if this process has applied everything that was committed before it started, and every file that the first scan found
@@ -473,9 +486,27 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList();
     }
 
-    /** The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. */
+    /**
+     * The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. Also names the
+     * {@linkplain LocalFiles#displaced files that the manifest has replaced}.
+     */
     public Optional<String> problem() {
-        return Optional.ofNullable(files.distrust());
+        return Optional.ofNullable(files.distrust()).map(why -> describeDisplaced() + why);
+    }
+
+    private String describeDisplaced() {
+        List<String> paths = files.displaced().stream()
+                .map(file -> file.entry().path().value())
+                .distinct()
+                .toList();
+        if (paths.isEmpty()) {
+            return "";
+        }
+        int named = Math.min(paths.size(), LocalFiles.Surplus.MOST_NAMED);
+        return "The manifest has replaced files of the former history, which may be newer: "
+                + String.join(", ", paths.subList(0, named))
+                + (named < paths.size() ? " and " + (paths.size() - named) + " more" : "")
+                + ". Before 'verify --accept', 'restore --list' on this node shows them, and 'restore --replace PATH' brings one back. ";
     }
 
     @Override

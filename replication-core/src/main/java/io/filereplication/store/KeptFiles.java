@@ -45,6 +45,7 @@ final class KeptFiles {
     static final class Kept {
         private final String name;
         private volatile long sizeBytes;
+        private volatile long modifiedNanos;
         /** Null if the file must be hashed before use, for example because an earlier process left it. */
         private volatile @Nullable FileStamp stamp;
         /** Null if an earlier process left the file and the journal does not know it. */
@@ -69,6 +70,10 @@ final class KeptFiles {
 
         long sizeBytes() {
             return sizeBytes;
+        }
+
+        long modifiedNanos() {
+            return modifiedNanos;
         }
 
         @Nullable
@@ -107,6 +112,7 @@ final class KeptFiles {
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
                 Kept file = new Kept(name);
                 file.sizeBytes = seen.stamp().sizeBytes();
+                file.modifiedNanos = seen.stamp().modifiedNanos();
                 DeletedFile known = deleted.get(name);
                 file.path = known == null ? null : known.entry().path();
                 files.put(name, file);
@@ -274,6 +280,7 @@ final class KeptFiles {
         Kept file = files.computeIfAbsent(name, Kept::new);
         file.path = path;
         file.sizeBytes = stamp.sizeBytes();
+        file.modifiedNanos = stamp.modifiedNanos();
         file.stamp = isWhole ? stamp : null;
         return file;
     }

@@ -73,6 +73,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns the files that this node removes after {@link #trust}. There are none while {@link #distrust} returns null. */
     Surplus surplus() throws StorageException;
 
+    /**
+     * Returns the kept files of the former history whose paths now have another content, in path order. There are none while
+     * {@link #distrust} returns null. From memory.
+     */
+    List<DeletedFile> displaced();
+
     /** Accepts the manifest after an operator has confirmed it. Files that are not registered are removed from now on. */
     void trust() throws StorageException;
 
@@ -136,18 +142,18 @@ public interface LocalFiles extends FileSource, AutoCloseable {
 
     // Views.
 
+    /** Returns the published files as they are between two switches, in path order. */
+    List<FileEntry> allPublished();
+
     /**
-     * Returns the published files whose paths begin with {@code prefix}, as they are between two switches.
+     * Creates a directory with hard links to these files under their paths, whether they are published or kept. The files use disk
+     * space until the directory is deleted.
      *
-     * @param directory gets hard links to the files, under the same paths. It must not exist, and be outside the storage root on the
-     *     same file system. It keeps showing these files after later changes, so they use disk space until it is deleted. Null: no
-     *     links
-     * @param isWhole called while no switch can run; if it returns false, nothing is done
-     * @return null if nothing was done
+     * @param directory must not exist, and be outside the storage root on the same file system
+     * @return false if a file is not on this node; nothing was done then
      * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the directory is on another file system
      */
-    @Nullable
-    List<FileEntry> view(String prefix, @Nullable Path directory, BooleanSupplier isWhole) throws StorageException;
+    boolean link(List<FileEntry> files, Path directory) throws StorageException;
 
     /** A number that changes with each switch, also across restarts. From memory. */
     long lastSwitch();

@@ -23,6 +23,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -30,6 +31,8 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -55,6 +58,9 @@ public final class Store implements LocalFiles {
 
     /** A log line names at most this many files. */
     private static final int MAX_NAMED = 10;
+
+    /** The time in the note of {@link #distrust}. It is a part of the text, because older builds reject a new kind of note. */
+    private static final Pattern NOTICED = Pattern.compile("\\(noticed at ([-+0-9T:.]+Z)\\)");
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
@@ -358,7 +364,8 @@ public final class Store implements LocalFiles {
             note(Map.of(
                     Note.DISTRUST,
                     why + ": the Raft directory was lost or restored, or belongs to another cluster. No file is removed"
-                            + " here until 'verify --accept' says that the manifest is right"));
+                            + " here until 'verify --accept' says that the manifest is right (noticed at "
+                            + Instant.ofEpochMilli(parts.now()) + ")"));
         }
     }
 
@@ -389,6 +396,32 @@ public final class Store implements LocalFiles {
                         .toList(),
                 collector.canKeep(
                         surplus.stream().mapToLong(file -> file.entry().sizeBytes())));
+    }
+
+    @Override
+    public List<DeletedFile> displaced() {
+        String why = distrust();
+        if (why == null) {
+            return List.of();
+        }
+        Matcher noticed = NOTICED.matcher(why);
+        Instant since = noticed.find() ? Instant.parse(noticed.group(1)) : null;
+        return deleted("").stream()
+                .filter(file -> {
+                    FileEntry registered = manifest.get(file.entry().path());
+                    return registered != null
+                            && !registered.hasContentOf(file.entry())
+                            && (since == null || wasHereAt(since, file));
+                })
+                .toList();
+    }
+
+    /** Returns true if the file was written to this disk before {@code time}, and lost its path afterwards. */
+    private boolean wasHereAt(Instant time, DeletedFile file) {
+        Kept copy = kept.get(Names.of(file.entry()));
+        return copy != null
+                && Instant.EPOCH.plusNanos(copy.modifiedNanos()).isBefore(time)
+                && !file.at().isBefore(time);
     }
 
     @Override
@@ -500,22 +533,42 @@ public final class Store implements LocalFiles {
     // Views.
 
     @Override
-    public @Nullable List<FileEntry> view(String prefix, @Nullable Path directory, BooleanSupplier isWhole)
-            throws StorageException {
+    public List<FileEntry> allPublished() {
         switching.lock();
         try {
-            if (!isWhole.getAsBoolean()) {
-                return null;
-            }
-            List<FileEntry> files = journal.published().values().stream()
+            return journal.published().values().stream()
                     .map(PublishedFile::entry)
-                    .filter(entry -> entry.path().startsWith(prefix))
                     .toList();
-            if (directory != null) {
-                disk.show(files.stream().map(entry -> entry.path().value()).toList(), directory);
-            }
-            return files;
         } finally {
+            switching.unlock();
+        }
+    }
+
+    @Override
+    public boolean link(List<FileEntry> files, Path directory) throws StorageException {
+        List<Kept> used = new ArrayList<>();
+        switching.lock();
+        try {
+            Map<String, String> links = new LinkedHashMap<>();
+            for (FileEntry file : files) {
+                String source = file.path().value();
+                if (!journal.has(file)) {
+                    Kept copy = kept.use(Names.of(file));
+                    if (copy == null) {
+                        return false;
+                    }
+                    used.add(copy);
+                    if (!kept.isStillWhole(copy.name())) {
+                        return false;
+                    }
+                    source = copy.place();
+                }
+                links.put(file.path().value(), source);
+            }
+            disk.show(links, directory);
+            return true;
+        } finally {
+            used.forEach(kept::release);
             switching.unlock();
         }
     }

@@ -53,7 +53,7 @@ public record StoreHost(
             return false;
         }
 
-        /** Returns the files that unfinished changes will publish at the path. The manifest may already have newer ones. */
+        /** Returns the files of this path that unfinished changes and views need. The manifest may already have newer ones. */
         default List<FileEntry> awaited(FilePath path) {
             return List.of();
         }

@@ -165,22 +165,26 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void aViewShowsWhatWasPublishedWhenItWasMade() throws Exception {
+    void aViewLinksPublishedAndKeptFilesAndNeverChanges() throws Exception {
         Path view = temporary.resolve("view");
         try (Store store = fixture.start(disk())) {
-            register(store, entry("sales/a", CONTENT, 1), CONTENT);
-            register(store, entry("other", CONTENT, 2), CONTENT);
+            FileEntry replaced = entry("sales/a", CONTENT, 1);
+            FileEntry published = entry("sales/b", CONTENT, 2);
+            register(store, replaced, CONTENT);
+            register(store, published, CONTENT);
+            register(store, entry("sales/a", bytes("new"), 3), bytes("new"));
             long before = store.lastSwitch();
-            assertThat(store.view("sales/", view, () -> false)).isNull();
+            assertThat(store.link(List.of(published, entry("sales/c", CONTENT, 4)), view))
+                    .isFalse();
             assertThat(view).doesNotExist();
-            assertThat(store.view("sales/", view, () -> true)).hasSize(1);
+            assertThat(store.link(List.of(replaced, published), view)).isTrue();
             assertThat(store.lastSwitch()).isEqualTo(before);
 
-            register(store, entry("sales/a", bytes("new"), 3), bytes("new"));
+            register(store, entry("sales/b", bytes("new"), 5), bytes("new"));
             assertThat(store.lastSwitch()).isGreaterThan(before);
             assertThat(view.resolve("sales/a")).hasBinaryContent(CONTENT);
+            assertThat(view.resolve("sales/b")).hasBinaryContent(CONTENT);
             assertThat(root().resolve("sales/a")).hasContent("new");
-            assertThat(view.resolve("other")).doesNotExist();
         }
     }
 
@@ -189,14 +193,17 @@ final class LocalDiskTest extends DiskContract {
         try (Store store = fixture.start(disk())) {
             register(store, entry("a", CONTENT, 1), CONTENT);
             register(store, entry("b", CONTENT, 2), CONTENT);
-            assertThatThrownBy(() -> store.view("", root().resolve("view"), () -> true))
+            List<FileEntry> all = store.allPublished();
+            assertThatThrownBy(() -> store.link(all, root().resolve("view")))
                     .hasMessageContaining("cannot be inside the storage root");
-            assertThatThrownBy(() -> store.view("", temporary, () -> true)).hasMessageContaining("already");
-            assertThatThrownBy(() -> store.view("", temporary.resolve("none/view"), () -> true))
+            assertThatThrownBy(() -> store.link(all, temporary)).hasMessageContaining("already");
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("none/view")))
                     .hasMessageContaining("none");
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("x".repeat(300))))
+                    .hasMessageContaining("Cannot create")
+                    .hasMessageNotContaining("hard links");
             Files.delete(root().resolve("b"));
-            assertThatThrownBy(() -> store.view("", temporary.resolve("view"), () -> true))
-                    .isInstanceOf(StorageException.class);
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("view"))).isInstanceOf(StorageException.class);
             assertThat(temporary.resolve("view")).doesNotExist();
         }
     }

@@ -110,9 +110,18 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public @Nullable List<FileEntry> view(String prefix, @Nullable Path directory, BooleanSupplier isWhole)
-            throws StorageException {
-        return files.view(prefix, directory, isWhole);
+    public List<FileEntry> allPublished() {
+        return files.allPublished();
+    }
+
+    @Override
+    public boolean link(List<FileEntry> entries, Path directory) throws StorageException {
+        return files.link(entries, directory);
+    }
+
+    @Override
+    public List<DeletedFile> displaced() {
+        return files.displaced();
     }
 
     @Override

@@ -3,6 +3,7 @@ package io.filereplication.node.backup;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.FileReplication.View;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
@@ -36,18 +37,19 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory with the files of one moment, and the list of their entries.
+ * A directory with the files of one log index, and the list of their entries.
  *
  * <pre>
  *   /backups/2026-12-24T18-59-53Z/sales/a.csv                 the files, under their paths
  *   /backups/2026-12-24T18-59-53Z/.filereplication/files      the list
  *   /backups/2026-12-25T18-59-53Z.unfinished/                 is being written, or was interrupted
  *
- *   {"format":1,"files":1,"bytes":7}                          the first line of the list
+ *   {"format":1,"files":1,"bytes":7,"log_index":12}           the first line of the list
  *   {"path":"sales/a.csv","size_bytes":7, ...}                one line for each file, like 'ls --json'
  * </pre>
  *
- * <p>The directory gets its name when everything in it is durable.
+ * <p>{@code log_index} is missing in the backups of older builds, and in a local backup that is not the manifest at one index.
+ * The directory gets its name when everything in it is durable.
  *
  * @param directory the backup
  * @param files its entries
@@ -85,7 +87,8 @@ public record Backup(Path directory, List<FileEntry> files) {
     }
 
     /** Writes the list, makes all names in {@code unfinished} durable, and then gives the directory its name. */
-    public static Path finish(Path unfinished, List<FileEntry> files) throws IOException {
+    public static Path finish(Path unfinished, View view) throws IOException {
+        List<FileEntry> files = view.files();
         Files.createDirectories(unfinished.resolve(FilePath.RESERVED_SEGMENT));
         Path list = unfinished.resolve(LIST);
         try (BufferedWriter out = Files.newBufferedWriter(list)) {
@@ -93,6 +96,9 @@ public record Backup(Path directory, List<FileEntry> files) {
             head.put("format", FORMAT);
             head.put("files", files.size());
             head.put("bytes", files.stream().mapToLong(FileEntry::sizeBytes).sum());
+            if (view.logIndex() >= 0) {
+                head.put("log_index", view.logIndex());
+            }
             out.write(Json.text(head));
             out.newLine();
             for (FileEntry file : files) {

@@ -1,10 +1,12 @@
 package io.filereplication.node.command;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FileReplication.View;
 import io.filereplication.FileVersion;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.client.PendingView;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.command.Conversation.HungUpException;
 import io.filereplication.node.control.CommandFailure;
@@ -43,7 +45,6 @@ import org.slf4j.LoggerFactory;
  */
 final class BackupRequest {
     private static final Logger LOG = LoggerFactory.getLogger(BackupRequest.class);
-    private static final Duration POLL = Duration.ofMillis(200);
     private static final int COPY_BYTES = 1 << 20;
     private static final String LOCK = ".lock";
     /** A private directory. Links are made below it, because their own directory is open to other users at first. */
@@ -54,8 +55,6 @@ final class BackupRequest {
     private final FileReplicationNode node;
     private final Path storageRoot;
     private final Conversation conversation;
-    private long files;
-    private long bytes;
     private long copiedBytes;
 
     BackupRequest(FileReplicationNode node, Path storageRoot, Conversation conversation) {
@@ -69,8 +68,37 @@ final class BackupRequest {
         Path backups = Path.of(request.getDirectory());
         requireOutsideStorageRoot(backups);
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        new Waiting(node, conversation).awaitCurrent();
-        awaitFiles(node.group().manifest().appliedIndex(), deadline);
+        if (!request.getLocal()) {
+            new Waiting(node, conversation).awaitCurrent();
+            requireOwnHistory();
+        }
+        try (PendingView pending = ViewRequest.begin(node, "")) {
+            if (request.getLocal()
+                    && (!pending.canProceed() || ViewRequest.await(pending, null, deadline, conversation) == null)) {
+                pending.choosePublished();
+            }
+            View unused = awaitFiles(pending, null, deadline);
+            View view = write(backups, request.getName(), pending, deadline);
+            return Conversation.done(
+                    ExitCode.OK,
+                    Map.of(
+                            "files",
+                            (long) view.files().size(),
+                            "bytes",
+                            view.files().stream()
+                                    .mapToLong(FileEntry::sizeBytes)
+                                    .sum(),
+                            "copied_bytes",
+                            copiedBytes,
+                            "log_index",
+                            view.logIndex(),
+                            "excluded",
+                            view.excluded()));
+        }
+    }
+
+    private View write(Path backups, String name, PendingView pending, Deadline deadline)
+            throws CommandFailure, HungUpException, InterruptedException, IOException, StorageException {
         Files.createDirectories(backups);
         try (FileChannel file =
                         FileChannel.open(backups.resolve(LOCK), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
@@ -82,9 +110,8 @@ final class BackupRequest {
             for (Path interrupted : Backup.unfinished(backups)) {
                 delete(interrupted);
             }
-            write(backups, request.getName(), deadline);
+            return writeLocked(backups, name, pending, deadline);
         }
-        return Conversation.done(ExitCode.OK, Map.of("files", files, "bytes", bytes, "copied_bytes", copiedBytes));
     }
 
     private void requireOutsideStorageRoot(Path backups) throws CommandFailure, IOException {
@@ -107,31 +134,32 @@ final class BackupRequest {
         }
     }
 
-    /** Waits until this node has every file that was registered before the command began. */
-    private void awaitFiles(long index, Deadline deadline)
-            throws CommandFailure, HungUpException, InterruptedException, StorageException {
+    private void requireOwnHistory() throws CommandFailure, StorageException {
         if (node.group().surplus().files() > 0) {
             throw new CommandFailure(
                     ExitCode.NOT_WELL,
                     "This node has files of another history, so its files are no backup of the cluster: see 'status'");
         }
-        while (node.group().caughtUpIndex() < index) {
-            if (deadline.isOver()) {
-                List<FileVersion> lost = node.group().unavailable(1);
-                throw new CommandFailure(
-                        ExitCode.TIMED_OUT,
-                        lost.isEmpty()
-                                ? "This node does not have all files yet, and nothing was written: 'status' shows what is missing."
-                                        + " Try again later, or on another node"
-                                : "No member has " + lost.get(0).path()
-                                        + ", and nothing was written: put such files again, or delete them. 'status' names them");
-            }
-            conversation.progress("waiting until the node has all files", 0, 0, false);
-            conversation.pause(POLL);
-        }
     }
 
-    private void write(Path backups, String name, Deadline deadline)
+    /** Waits until this node has every file of the backup, and links them into {@code directory} unless that is null. */
+    private View awaitFiles(PendingView pending, @Nullable Path directory, Deadline deadline)
+            throws CommandFailure, HungUpException, InterruptedException, StorageException {
+        View view = ViewRequest.await(pending, directory, deadline, conversation);
+        if (view == null) {
+            List<FileVersion> lost = node.group().unavailable(1);
+            throw new CommandFailure(
+                    ExitCode.TIMED_OUT,
+                    lost.isEmpty()
+                            ? pending.obstacle() + ", and nothing was written: 'status' shows what is missing."
+                                    + " Try again with a longer --wait, or on another node"
+                            : "No member has " + lost.get(0).path()
+                                    + ", and nothing was written: put such files again, or delete them. 'status' names them");
+        }
+        return view;
+    }
+
+    private View writeLocked(Path backups, String name, PendingView pending, Deadline deadline)
             throws CommandFailure, HungUpException, InterruptedException, IOException, StorageException {
         if (Files.exists(backups.resolve(name))) {
             throw new CommandFailure(
@@ -140,11 +168,12 @@ final class BackupRequest {
         Path unfinished = Backup.unfinished(backups, name);
         boolean isWhole = false;
         try {
-            List<FileEntry> entries = linkAll(unfinished, backups.resolve(LINKING), deadline);
-            if (entries == null) {
-                entries = copyAll(unfinished, last(backups), deadline);
+            View view = linkAll(unfinished, backups.resolve(LINKING), pending, deadline);
+            if (view == null) {
+                view = awaitFiles(pending, null, deadline);
+                copyAll(view.files(), unfinished, last(backups));
             }
-            for (FileEntry entry : entries) {
+            for (FileEntry entry : view.files()) {
                 long size = Files.size(unfinished.resolve(entry.path().value()));
                 if (size != entry.sizeBytes()) {
                     throw new CommandFailure(
@@ -152,11 +181,10 @@ final class BackupRequest {
                             entry.path() + " has " + size + " bytes on this node, not " + entry.sizeBytes()
                                     + ", and nothing was written: run 'verify' first");
                 }
-                files++;
-                bytes += entry.sizeBytes();
             }
-            Path unused = Backup.finish(unfinished, entries);
+            Path unused = Backup.finish(unfinished, view);
             isWhole = true;
+            return view;
         } finally {
             if (!isWhole) {
                 delete(unfinished);
@@ -195,49 +223,29 @@ final class BackupRequest {
     }
 
     /** Returns the linked files. Null if {@code unfinished} cannot have links to them. */
-    private @Nullable List<FileEntry> linkAll(Path unfinished, Path linking, Deadline deadline)
-            throws IOException, StorageException, HungUpException, InterruptedException {
+    private @Nullable View linkAll(Path unfinished, Path linking, PendingView pending, Deadline deadline)
+            throws IOException, StorageException, HungUpException, InterruptedException, CommandFailure {
         delete(linking);
         Path links = Files.createDirectory(linking, PosixFilePermissions.asFileAttribute(PRIVATE))
                 .resolve("links");
         try {
-            List<FileEntry> entries = published(links, deadline);
-            if (entries != null) {
-                Files.setPosixFilePermissions(links, PRIVATE);
-                Files.move(links, unfinished);
+            View view = awaitFiles(pending, links, deadline);
+            Files.setPosixFilePermissions(links, PRIVATE);
+            Files.move(links, unfinished);
+            return view;
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.NO_LINKS) {
+                return null;
             }
-            return entries;
+            throw e;
         } finally {
             delete(linking);
         }
     }
 
-    /** Returns the files between two changes. Null if {@code directory} cannot have links to them. */
-    private @Nullable List<FileEntry> published(@Nullable Path directory, Deadline deadline)
-            throws StorageException, HungUpException, InterruptedException {
-        while (true) {
-            try {
-                return node.group().published("", directory);
-            } catch (StorageException e) {
-                if (e.kind() == StorageException.Kind.NO_LINKS) {
-                    return null;
-                }
-                if (e.kind() != StorageException.Kind.BUSY || deadline.isOver()) {
-                    throw e;
-                }
-            }
-            conversation.progress("waiting until the node is caught up", 0, 0, false);
-            conversation.pause(POLL);
-        }
-    }
-
     /** @param known files of the last backup, which need no copy */
-    private List<FileEntry> copyAll(Path unfinished, Map<Sha256, Path> known, Deadline deadline)
-            throws IOException, StorageException, HungUpException, InterruptedException, CommandFailure {
-        List<FileEntry> entries = published(null, deadline);
-        if (entries == null) {
-            throw new IllegalStateException("No links were requested");
-        }
+    private void copyAll(List<FileEntry> entries, Path unfinished, Map<Sha256, Path> known)
+            throws IOException, StorageException, HungUpException, CommandFailure {
         Files.createDirectory(unfinished, PosixFilePermissions.asFileAttribute(PRIVATE));
         long total = entries.stream().mapToLong(FileEntry::sizeBytes).sum();
         long done = 0;
@@ -250,7 +258,6 @@ final class BackupRequest {
             }
             done += entry.sizeBytes();
         }
-        return entries;
     }
 
     private static boolean link(@Nullable Path file, Path target) {

@@ -66,8 +66,15 @@ final class ChangeRequest {
                 .filter(path -> node.group().manifest().get(path) != null)
                 .toList();
         List<DeletedFile> restored = new ArrayList<>();
+        Map<FilePath, FileEntry> replaced = new LinkedHashMap<>();
         for (FilePath path : restores) {
-            DeletedFile file = findDeleted(path, conversation);
+            FileEntry present = node.group().manifest().get(path);
+            DeletedFile file = present != null && request.getRestoresReplace() ? lastDeleted(path) : null;
+            if (present != null && file != null) {
+                replaced.put(path, present);
+            } else {
+                file = findDeleted(path, conversation);
+            }
             if (file != null) {
                 restored.add(file);
             }
@@ -91,6 +98,7 @@ final class ChangeRequest {
                 for (DeletedFile file : restored) {
                     change.restore(file);
                 }
+                replaced.forEach(change::expect);
                 there.forEach(change::delete);
                 if (request.getCopies() > 0) {
                     change.copies(request.getCopies());
@@ -166,15 +174,12 @@ final class ChangeRequest {
         Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
         while (true) {
             FileEntry present = node.group().manifest().get(path);
+            DeletedFile last = lastDeleted(path);
             if (present != null) {
                 throw new CommandFailure(
                         ExitCode.REFUSED,
-                        path + " is registered with version " + present.lsn()
-                                + ". Nothing was done: delete it first, or leave it out");
-            }
-            DeletedFile last = null;
-            for (DeletedFile file : node.files().deleted(path.value())) {
-                last = file.entry().path().equals(path) ? file : last;
+                        path + " is registered with version " + present.lsn() + ". Nothing was done: "
+                                + (last == null ? "delete it first" : "add --replace") + ", or leave it out");
             }
             boolean isOnItsWay =
                     last == null && node.group().members().here(path).held() != null;
@@ -184,6 +189,13 @@ final class ChangeRequest {
             conversation.progress("waiting for the delete of " + path, 0, 0, false);
             conversation.pause(POLL);
         }
+    }
+
+    private @Nullable DeletedFile lastDeleted(FilePath path) {
+        return node.files().deleted(path.value()).stream()
+                .filter(file -> file.entry().path().equals(path))
+                .reduce((earlier, later) -> later)
+                .orElse(null);
     }
 
     /** Returns the registered entry if it has the expected version, which is empty if nothing may be registered. */

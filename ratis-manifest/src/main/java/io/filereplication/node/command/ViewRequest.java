@@ -1,6 +1,9 @@
 package io.filereplication.node.command;
 
+import io.filereplication.FileReplication.View;
 import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
+import io.filereplication.client.PendingView;
 import io.filereplication.node.command.Conversation.HungUpException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -11,10 +14,11 @@ import io.filereplication.time.Deadline;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
-/** Creates a directory with one consistent set of files. */
+/** Creates a directory with the files of one log index. */
 final class ViewRequest {
-    private static final Duration POLL = Duration.ofMillis(200);
+    private static final Duration POLL = Duration.ofMillis(100);
 
     private final FileReplicationNode node;
 
@@ -25,25 +29,47 @@ final class ViewRequest {
     DoneProto carryOut(ViewProto request, Conversation conversation)
             throws StorageException, HungUpException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        while (true) {
-            // Read before the view is made: if files change in between, the next view is due at once.
-            long last = node.files().lastSwitch();
-            if (last == request.getUnless()) {
-                return Conversation.done(ExitCode.OK, Map.of("switch", last));
-            }
-            try {
-                int files = node.files().view(request.getPrefix(), Path.of(request.getDirectory()));
-                return Conversation.done(ExitCode.OK, Map.of("switch", last, "files", (long) files));
-            } catch (StorageException e) {
-                if (e.kind() != StorageException.Kind.BUSY) {
-                    throw e;
-                }
-                if (deadline.isOver()) {
-                    throw new CommandFailure(ExitCode.TIMED_OUT, String.valueOf(e.getMessage()), e);
-                }
-            }
-            conversation.progress("waiting until the node is caught up", 0, 0, false);
-            conversation.pause(POLL);
+        // Read before the view is made: if files change in between, the next view is due at once.
+        long last = node.files().lastSwitch();
+        if (last == request.getUnless()) {
+            return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
+        try (PendingView pending = begin(node, request.getPrefix())) {
+            View view = await(pending, Path.of(request.getDirectory()), deadline, conversation);
+            if (view == null) {
+                throw new CommandFailure(
+                        ExitCode.TIMED_OUT,
+                        pending.obstacle() + ", so no view was made: see 'status', or give a longer --wait");
+            }
+            return Conversation.done(
+                    ExitCode.OK,
+                    Map.of(
+                            "switch",
+                            last,
+                            "files",
+                            (long) view.files().size(),
+                            "log_index",
+                            view.logIndex(),
+                            "excluded",
+                            view.excluded()));
+        }
+    }
+
+    /** The API has no view that reports progress, so commands use the implementation. */
+    static PendingView begin(FileReplicationNode node, String prefix) {
+        return ((LocalFileReplication) node.files()).beginView(prefix);
+    }
+
+    /** Polls until all files are here. Returns null after the deadline. */
+    static @Nullable View await(
+            PendingView pending, @Nullable Path directory, Deadline deadline, Conversation conversation)
+            throws StorageException, HungUpException, InterruptedException {
+        View view = pending.poll(directory);
+        while (view == null && !deadline.isOver()) {
+            conversation.progress("waiting until the node has all files", 0, 0, false);
+            conversation.pause(POLL);
+            view = pending.poll(directory);
+        }
+        return view;
     }
 }

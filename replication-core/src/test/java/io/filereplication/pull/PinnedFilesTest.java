@@ -1,0 +1,107 @@
+package io.filereplication.pull;
+
+import static io.filereplication.pull.OneNode.A;
+import static io.filereplication.pull.OneNode.PATH;
+import static io.filereplication.pull.OneNode.content;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileEntry;
+import io.filereplication.StorageException;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** The files of a view arrive and stay, whatever the log does to their paths. */
+class PinnedFilesTest {
+    private final OneNode node = new OneNode().started();
+    private int versions;
+
+    @AfterEach
+    void leavesNothingOpen() {
+        node.close();
+    }
+
+    private FileEntry rewrite() {
+        byte[] bytes = content("version " + ++versions);
+        node.fetcher.has(A, bytes);
+        return node.manifest.register(PATH, bytes, A);
+    }
+
+    @Test
+    void aPinnedVersionArrivesAlthoughEachFetchIsOvertakenByTheNextVersion() {
+        FileEntry first = rewrite();
+        try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
+            node.fetcher.hook = () -> {
+                if (versions < 20) {
+                    rewrite();
+                }
+            };
+            assertThat(pinned.firstMissing()).isEqualTo(first);
+            node.run();
+
+            assertThat(pinned.firstMissing()).isNull();
+            assertThat(node.heard).doesNotContain("published " + first.version());
+        }
+    }
+
+    @Test
+    void aVersionThatWasDeletedBeforeItWasPinnedIsFetchedAndNotPublished() {
+        FileEntry first = rewrite();
+        node.manifest.delete(PATH);
+        try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
+            assertThat(pinned.firstMissing()).isEqualTo(first);
+            assertThat(pinned.fetchMissing()).isTrue();
+            node.run();
+
+            assertThat(pinned.firstMissing()).isNull();
+            node.assertNotHere(PATH);
+        }
+    }
+
+    @Test
+    void aPinnedVersionOutlastsAnInstalledSnapshot() {
+        FileEntry first = rewrite();
+        try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
+            node.manifest.install(100, List.of());
+            node.advance(Duration.ofMinutes(5));
+
+            assertThat(pinned.firstMissing()).isNull();
+            node.assertNotHere(PATH);
+        }
+    }
+
+    @Test
+    void aReplacedFileIsCollectedOnlyAfterItsViewHasEnded() throws StorageException {
+        FileEntry first = rewrite();
+        node.run();
+        try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
+            rewrite();
+            node.run();
+            node.manifest.round(node.manifest.round() + 1);
+            node.advance(Duration.ofHours(25));
+            node.files.files().collect();
+
+            assertThat(pinned.firstMissing()).isNull();
+        }
+        node.files.files().collect();
+        assertThat(node.files.files().isKept(first)).isFalse();
+    }
+
+    @Test
+    void aReplacedVersionThatNoPeerHasIsGivenUpAndLeavesNoPull() {
+        FileEntry first = rewrite();
+        node.fetcher.lose(A, content("version 1"));
+        try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
+            node.run();
+            assertThat(pinned.fetchMissing()).as("still registered").isTrue();
+            rewrite();
+            node.run();
+
+            assertThat(pinned.firstMissing()).isEqualTo(first);
+            assertThat(pinned.fetchMissing()).isFalse();
+        }
+        assertThat(node.count("missing")).isZero();
+        assertThat(node.puller.caughtUpIndex()).isEqualTo(node.manifest.appliedIndex());
+    }
+}
