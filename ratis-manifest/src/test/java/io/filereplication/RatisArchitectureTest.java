@@ -32,15 +32,16 @@ class RatisArchitectureTest {
 
     @ParameterizedTest(name = "{0} does not depend on {1}")
     @CsvSource(textBlock = """
-                    workaround, manifest stream client status metrics shipping membership upgrade plugin node cli
-                    manifest,   stream client status metrics shipping membership upgrade plugin node cli
-                    stream,     client status metrics shipping membership upgrade plugin node cli
-                    status,     stream client metrics shipping membership upgrade plugin node cli
-                    metrics,    stream client status shipping membership upgrade plugin node cli
-                    client,     stream shipping membership upgrade plugin node cli
-                    shipping,   manifest stream client status metrics membership upgrade plugin node cli
-                    membership, shipping upgrade plugin node cli
-                    upgrade,    shipping membership plugin node cli
+                    workaround, manifest stream client status metrics shipping membership upgrade recovery plugin node cli
+                    manifest,   stream client status metrics shipping membership upgrade recovery plugin node cli
+                    stream,     client status metrics shipping membership upgrade recovery plugin node cli
+                    status,     stream client metrics shipping membership upgrade recovery plugin node cli
+                    metrics,    stream client status shipping membership upgrade recovery plugin node cli
+                    client,     stream shipping membership upgrade recovery plugin node cli
+                    shipping,   manifest stream client status metrics membership upgrade recovery plugin node cli
+                    membership, shipping upgrade recovery plugin node cli
+                    upgrade,    shipping membership recovery plugin node cli
+                    recovery,   stream client status metrics shipping membership upgrade plugin node cli
                     plugin,     node cli
                     node,       cli
                     """)
@@ -57,8 +58,9 @@ class RatisArchitectureTest {
     void everyPackageHasALayer() {
         classes()
                 .should()
-                .resideInAnyPackage(patterns(
-                        "workaround manifest stream client status metrics shipping membership upgrade plugin node cli"))
+                .resideInAnyPackage(
+                        patterns(
+                                "workaround manifest stream client status metrics shipping membership upgrade recovery plugin node cli"))
                 .check(CLASSES);
     }
 

@@ -2,12 +2,14 @@ package io.filereplication.plugin;
 
 import io.filereplication.FileEvents;
 import io.filereplication.FileReplication;
+import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.membership.FirstStart;
 import io.filereplication.metrics.PrometheusText;
+import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
@@ -446,6 +448,9 @@ public final class FileReplicationNode implements AutoCloseable {
             NodeChecks.network(listening, properties, parameters);
             RaftProperties settings = serverProperties(listening, raft);
             NodeChecks.portsAreFree(listening, settings, parameters);
+            try (Survivor survivor = survivor()) {
+                survivor.finishInterrupted();
+            }
             Parameters own = new OwnParameters(parameters);
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                     .setServerId(self.getId())
@@ -483,6 +488,41 @@ public final class FileReplicationNode implements AutoCloseable {
                     plugin.close();
                 }
             }
+        }
+
+        /** Reports what {@link #recover()} would begin with, and changes nothing. Has the same requirements. */
+        public RecoveryReport previewRecovery() throws IOException {
+            return recover(false);
+        }
+
+        /**
+         * Makes this stopped node the only member of its group, after the quorum was lost for good. The group keeps the manifest of this node
+         * under a new history, so former members can join only without their logs. Changes that this node never received are lost. Recover one
+         * member only, then {@link #build()} it with the same settings.
+         *
+         * <p>Needs the peer, the group and both directories, and opens no port. Durable on return. After a crash, the node starts with either
+         * the old or the new log. The old log is moved aside, not deleted.
+         *
+         * @throws IOException if the node is running, has nothing to recover, or needs a newer build
+         */
+        public RecoveryReport recover() throws IOException {
+            return recover(true);
+        }
+
+        private RecoveryReport recover(boolean force) throws IOException {
+            try (Survivor survivor = survivor()) {
+                return new RecoveryReport(
+                        survivor.recover(filter, RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties), force));
+            }
+        }
+
+        private Survivor survivor() {
+            RaftGroup members = FileReplicationPlugin.Builder.given("a group: setGroup", group);
+            return new Survivor(
+                    FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer),
+                    new GroupId(members.getGroupId().getUuid()),
+                    FileReplicationPlugin.Builder.given("a directory for files: setStorageRoot", storageRoot),
+                    FileReplicationPlugin.Builder.given("a directory for Raft: setRaftDirectory", raftDirectory));
         }
 
         private static FileReplicationPlugin build(FileReplicationPlugin.Builder builder) throws IOException {
