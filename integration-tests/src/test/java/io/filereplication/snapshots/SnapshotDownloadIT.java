@@ -6,9 +6,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.OptionalLong;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.ratis.client.api.GroupManagementApi;
+import org.apache.ratis.server.RaftConfiguration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -97,6 +101,52 @@ class SnapshotDownloadIT {
             away.limitDownloads(OptionalLong.empty());
             cluster.assertNothingLost();
             cluster.restart(away);
+            cluster.writer().write(5);
+            cluster.assertNothingLost();
+        }
+    }
+
+    /** The new configuration needs the member that downloads, and the leader is not one of its peers. */
+    @Test
+    void theLeaderIsRemovedDuringADownload() throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
+            SnapshotMember away = downloadingMember(cluster);
+            SnapshotMember leader = cluster.leader();
+            List<SnapshotMember> staying = cluster.followers();
+            FutureTask<Void> removal = new FutureTask<>(() -> {
+                cluster.setMembers(staying, List.of());
+                return null;
+            });
+            new Thread(removal).start();
+            cluster.await(
+                    "the configuration is joint",
+                    () -> !leader.division(cluster.id())
+                            .getRaftConf()
+                            .getPreviousPeers()
+                            .isEmpty());
+            AtomicReference<RaftConfiguration> atInstallation = new AtomicReference<>();
+            away.controls.steps = step -> {
+                if (step.equals("pause")) {
+                    atInstallation.compareAndSet(
+                            null, away.division(cluster.id()).getRaftConf());
+                }
+            };
+
+            away.limitDownloads(OptionalLong.empty());
+
+            cluster.await(
+                    "the leader is removed",
+                    () -> staying.stream()
+                            .anyMatch(member -> member.leads(cluster.id())
+                                    && member.division(cluster.id())
+                                            .getRaftConf()
+                                            .getPreviousPeers()
+                                            .isEmpty()));
+            removal.cancel(true);
+            assertThat(atInstallation.get().getCurrentPeers())
+                    .as("the log may not repeat the configuration")
+                    .hasSize(2);
+            leader.stop();
             cluster.writer().write(5);
             cluster.assertNothingLost();
         }

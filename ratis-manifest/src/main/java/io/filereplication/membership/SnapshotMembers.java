@@ -8,6 +8,7 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -58,6 +59,11 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
         named.forEach(peer -> all.put(id(peer), peer));
         all.remove(self);
         return List.copyOf(all.keySet());
+    }
+
+    /** The same nodes as {@link #others}, with their addresses. */
+    public List<RaftPeer> otherPeers() {
+        return others().stream().map(this::peer).filter(Objects::nonNull).toList();
     }
 
     @Override

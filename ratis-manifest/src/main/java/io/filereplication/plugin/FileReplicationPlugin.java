@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
 import io.filereplication.membership.HistoryGuard;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
@@ -10,7 +11,9 @@ import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.AppendEntriesFix;
+import io.filereplication.workaround.InstallSettingMismatch;
 import io.filereplication.workaround.InstalledSnapshotFix;
+import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.RaftInterceptors;
 import java.util.ArrayList;
 import java.util.List;
@@ -63,9 +66,15 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final SharedParts shared;
     private final Parameters parameters;
     private final @Nullable SnapshotShipping shipping;
+    private final InstallSettingMismatch mismatch;
 
     private FileReplicationPlugin(
-            GroupTable groups, SharedParts shared, Parameters parameters, @Nullable SnapshotShipping shipping) {
+            GroupTable groups,
+            SharedParts shared,
+            Parameters parameters,
+            @Nullable SnapshotShipping shipping,
+            InstallSettingMismatch mismatch) {
+        this.mismatch = mismatch;
         this.groups = groups;
         this.shared = shared;
         this.parameters = parameters;
@@ -87,6 +96,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     public StateMachine.Registry registry(StateMachine.Registry others) {
         return group -> {
             GroupParts parts = groups.find(group);
+            if (parts != null) {
+                parts.alsoReport(() -> mismatch.problem(group));
+            }
             StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
             return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
         };
@@ -96,7 +108,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         if (shipping == null) {
             return own;
         }
-        StateMachine shipped = shipping.ship(group, own, parts == null ? List.of() : parts.addresses());
+        StateMachine shipped = shipping.ship(group, own, parts);
         SnapshotShipping.State state = shipping.state(group);
         if (parts != null && state != null) {
             parts.shipsSnapshots(state);
@@ -373,9 +385,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     shared.capacity(),
                     shared.answering());
             GroupTable opened = new GroupTable(shared, serving);
-            SnapshotShipping shipping = shipsSnapshots
-                    ? new SnapshotShipping(shared, serving, opened::serverKnown, group -> opened.find(group) != null)
-                    : null;
+            SnapshotShipping shipping =
+                    shipsSnapshots ? new SnapshotShipping(shared, serving, opened::serverKnown) : null;
+            InstallSettingMismatch mismatch = new InstallSettingMismatch(
+                    RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(ofServer),
+                    opened::server,
+                    SnapshotShipping.replyPause(ofServer),
+                    System::nanoTime,
+                    NodeLog.of(self, null, System::nanoTime));
             boolean whole = false;
             try {
                 for (GroupSettings settings : groups) {
@@ -385,9 +402,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 GrpcConfigKeys.Server.setServicesCustomizer(
                         installedIn,
                         new RaftInterceptors(
-                                GrpcConfigKeys.Server.servicesCustomizer(installedIn), interceptors(opened, shipping)));
+                                GrpcConfigKeys.Server.servicesCustomizer(installedIn),
+                                interceptors(opened, shipping, mismatch)));
                 whole = true;
-                return new FileReplicationPlugin(opened, shared, installedIn, shipping);
+                return new FileReplicationPlugin(opened, shared, installedIn, shipping, mismatch);
             } finally {
                 if (!whole) {
                     opened.close();
@@ -396,13 +414,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
             }
         }
 
-        private static List<ServerInterceptor> interceptors(GroupTable groups, @Nullable SnapshotShipping shipping) {
+        private static List<ServerInterceptor> interceptors(
+                GroupTable groups, @Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             interceptors.add(new AppendEntriesFix(groups::server));
+            interceptors.add(new LeavingLeaderFix(groups::server));
             interceptors.add(new InstalledSnapshotFix(groups::server));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
             }
+            interceptors.add(mismatch);
             interceptors.add(new HistoryGuard(groups::histories));
             return interceptors;
         }

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.client.GroupClient;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.PeerHealth;
@@ -11,6 +12,8 @@ import io.filereplication.membership.SnapshotMembers;
 import io.filereplication.metrics.SnapshotMetrics;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.serve.FileServer;
+import io.filereplication.shipping.Histories;
+import io.filereplication.shipping.LeaderCheck;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
@@ -31,10 +34,9 @@ import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.StateMachine;
@@ -48,29 +50,22 @@ final class SnapshotShipping {
     private final SharedParts node;
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
-    private final Predicate<RaftGroupId> hasFiles;
     private final Map<RaftGroupId, Group> groups = new ConcurrentHashMap<>();
 
     /**
      * Creates an object without groups.
      *
      * @param onServer hears of the server when it opens a group
-     * @param hasFiles tells if files are replicated in a group. Its other metrics then include those of snapshots
      */
-    SnapshotShipping(
-            SharedParts node,
-            DataStreamServing serving,
-            Consumer<RaftServer> onServer,
-            Predicate<RaftGroupId> hasFiles) {
+    SnapshotShipping(SharedParts node, DataStreamServing serving, Consumer<RaftServer> onServer) {
         this.node = node;
         this.serving = serving;
         this.onServer = onServer;
-        this.hasFiles = hasFiles;
     }
 
-    /** Returns a state machine for Ratis that ships the snapshots of {@code own}. {@code addresses} win over the configuration. */
-    StateMachine ship(RaftGroupId id, StateMachine own, List<RaftPeer> addresses) {
-        Group group = new Group(id, own, addresses);
+    /** Returns a state machine for Ratis that ships the snapshots of {@code own}. {@code replicated} is null for a group without files. */
+    StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
+        Group group = new Group(id, own, replicated);
         groups.put(id, group);
         return group.machine;
     }
@@ -88,8 +83,13 @@ final class SnapshotShipping {
 
     /** The interceptor that answers leaders. */
     SnapshotGate gate() {
-        long heartbeats = RaftServerConfigKeys.Rpc.timeoutMin(node.properties()).toLong(TimeUnit.MILLISECONDS) / 2;
-        return new SnapshotGate(this::machine, Duration.ofMillis(Math.max(1, Math.min(500, heartbeats / 2))));
+        return new SnapshotGate(this::machine, replyPause(node.properties()));
+    }
+
+    /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
+    static Duration replyPause(RaftProperties properties) {
+        long heartbeatMillis = RaftServerConfigKeys.Rpc.timeoutMin(properties).toLong(TimeUnit.MILLISECONDS) / 2;
+        return Duration.ofMillis(Math.max(1, Math.min(500, heartbeatMillis / 2)));
     }
 
     /** How the snapshots of a group travel at the moment. */
@@ -116,14 +116,14 @@ final class SnapshotShipping {
     /** One group, from the moment when Ratis asks for its state machine until Ratis closes this. */
     private final class Group implements State {
         private final RaftGroupId group;
-        private final List<RaftPeer> addresses;
+        private final @Nullable GroupParts replicated;
         private final ShippedStateMachine machine;
         private volatile @Nullable SnapshotDownload download;
         private volatile @Nullable FileServer files;
 
-        Group(RaftGroupId group, StateMachine own, List<RaftPeer> addresses) {
+        Group(RaftGroupId group, StateMachine own, @Nullable GroupParts replicated) {
             this.group = group;
-            this.addresses = addresses;
+            this.replicated = replicated;
             this.machine = new ShippedStateMachine(
                     own, group, this::open, RaftServerConfigKeys.Snapshot.autoTriggerThreshold(node.properties()));
         }
@@ -156,7 +156,22 @@ final class SnapshotShipping {
             try {
                 ThreadScheduler scheduler = closer.add(new ThreadScheduler(name, WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
-                SnapshotMembers members = new SnapshotMembers(self, group, server, addresses);
+                SnapshotMembers members = new SnapshotMembers(
+                        self, group, server, replicated == null ? List.of() : replicated.addresses());
+                Histories histories = replicated == null
+                        ? Histories.NONE
+                        : new ManifestHistories(
+                                self,
+                                replicated.handle().manifest(),
+                                closer.add(new GroupClient(
+                                        self,
+                                        group,
+                                        members::otherPeers,
+                                        node.properties(),
+                                        node.parameters(),
+                                        scheduler::executeSoon)),
+                                !replicated.hasStateMachine());
+                LeaderCheck leader = new LeaderCheck(histories, scheduler);
                 SecureRandom random = new SecureRandom();
                 Credentials credentials = new Credentials(node.secrets(), node.clusterName(), id, self).ofSnapshots();
                 SnapshotStore store = closer.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
@@ -173,22 +188,23 @@ final class SnapshotShipping {
                         new PeerHealth(scheduler),
                         scheduler,
                         random));
-                SnapshotDownload receiving =
-                        new SnapshotDownload(store, fetcher, fetcher, members::others, downloaded, scheduler, log);
-                FileServer sending =
-                        closer.add(FileServer.ofSnapshots(credentials, store, members, node.capacity(), random));
+                SnapshotDownload receiving = new SnapshotDownload(
+                        store, fetcher, fetcher, leader, members::others, downloaded, scheduler, log);
+                FileServer sending = closer.add(FileServer.ofSnapshots(
+                        credentials, store.ofHistory(histories::own), members, node.capacity(), random));
                 serving.add(id.ofSnapshots(), sending);
                 closer.add(() -> serving.remove(id.ofSnapshots()));
                 closer.add(() -> groups.remove(group, this));
                 download = receiving;
                 files = sending;
-                if (!hasFiles.test(group)) {
+                // The metrics of a group with files include those of its snapshots.
+                if (replicated == null) {
                     closer.add(new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
                 }
                 // Closed first, so that no task meets a closed store.
                 closer.add(scheduler);
                 whole = true;
-                return new SnapshotParts(store, receiving, scheduler, log, members::named, closer::close);
+                return new SnapshotParts(store, receiving, leader, scheduler, log, members::named, closer::close);
             } catch (StorageException e) {
                 throw new IOException("Cannot ship snapshots of group " + group + ": " + e.getMessage(), e);
             } finally {

@@ -1,6 +1,7 @@
 package io.filereplication.shipping;
 
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.StorageException;
 import io.filereplication.shipping.GateDecision.Situation;
@@ -19,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -69,6 +71,7 @@ public final class ShippedStateMachine
     private final SnapshotParts.Opener opener;
     private final long entriesPerSnapshot;
     private final AtomicBoolean isOffering = new AtomicBoolean();
+    private final AtomicBoolean isChangingHistory = new AtomicBoolean();
 
     private final LongAdder installations = new LongAdder();
 
@@ -215,6 +218,13 @@ public final class ShippedStateMachine
 
     // The leader asks to install a snapshot.
 
+    void onHeartbeat(AppendEntriesRequestProto heartbeat) {
+        Opened now = opened;
+        if (now != null) {
+            now.parts().leader().onHeartbeat(heartbeat);
+        }
+    }
+
     /** Decides what to reply to the leader, and begins a download if one is needed. Never blocks. */
     GateDecision answer(InstallSnapshotRequestProto request) {
         Opened now = opened;
@@ -224,22 +234,70 @@ public final class ShippedStateMachine
         }
         SnapshotDownload download = now.parts().download();
         long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
-        GateDecision decision = GateDecision.of(situation(first, division.getRaftLog(), download));
+        boolean isVerified =
+                durable(division.getRaftLog()) < first && first > 0 && verifyDownload(now.parts(), request);
+        GateDecision decision = GateDecision.of(situation(first, division.getRaftLog(), download, isVerified));
         // A former leader would take an index in the reply as a confirmation of its own entries, and commit them.
         // The term is read after the log. Ratis tells that leader the new term with the next heartbeat.
         if (request.getLeaderTerm() < division.getInfo().getCurrentTerm()) {
             return new GateDecision.Wait(-1);
         }
         configuration = request.getLastRaftConfigurationLogEntryProto();
-        if (decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
-            now.parts().members().accept(members(configuration));
+        // If the leader does not name its history, the download accepts no offer, and reports why.
+        boolean mayDownload = isVerified || now.parts().leader().isLeaderSilent();
+        if (mayDownload && decision instanceof GateDecision.Wait wait && wait.least() >= 0) {
             ifNotInstalling(() -> download.need(wait.least()));
         }
         return decision;
     }
 
-    private Situation situation(long first, RaftLog log, SnapshotDownload download) {
-        TermIndex ready = downloaded();
+    /**
+     * Returns true if the download and its snapshot fit the sender of this notification. They may be left from another leader, and are
+     * dropped if they do not fit. Returns false until the leader's commit index and history are known.
+     */
+    private boolean verifyDownload(SnapshotParts parts, InstallSnapshotRequestProto request) {
+        LeaderCheck leader = parts.leader();
+        NodeId sender = NodeId.of(request.getServerRequest().getRequestorId().toStringUtf8());
+        if (!leader.knows(sender, request.getLeaderTerm())) {
+            return false;
+        }
+        parts.members().accept(members(request.getLastRaftConfigurationLogEntryProto()));
+        String history = leader.requiredHistory();
+        if (history == null || !useHistory(parts, history)) {
+            return false;
+        }
+        SnapshotId ready = parts.download().ready();
+        if (ready != null && !leader.covers(ready)) {
+            // Its files stay in the store, so nothing is fetched again if a new leader's commit index was only behind.
+            ifNotInstalling(parts.download()::forget);
+        }
+        return true;
+    }
+
+    /** Returns true if the store has this history. Otherwise changes it in the background. */
+    private boolean useHistory(SnapshotParts parts, String history) {
+        if (history.equals(parts.store().history())) {
+            return !isChangingHistory.get();
+        }
+        if (!isChangingHistory.compareAndSet(false, true)) {
+            return false;
+        }
+        parts.scheduler().executeSoon(() -> {
+            try {
+                ifNotInstalling(parts.download()::forget);
+                parts.store().changeHistory(history);
+                offered = null;
+            } catch (StorageException e) {
+                parts.log().failure(LOG, "cannot delete the snapshots of another history: {}", e.getMessage());
+            } finally {
+                isChangingHistory.set(false);
+            }
+        });
+        return false;
+    }
+
+    private Situation situation(long first, RaftLog log, SnapshotDownload download, boolean isVerified) {
+        TermIndex ready = isVerified ? downloaded() : null;
         if (ready != null && ready.equals(log.getTermIndex(ready.getIndex()))) {
             // The log has all entries of the snapshot, which proves that they are committed. An installation would
             // close the group.
@@ -286,7 +344,12 @@ public final class ShippedStateMachine
 
     private static List<RaftPeer> members(LogEntryProto configuration) {
         RaftConfigurationProto named = configuration.getConfigurationEntry();
-        return Stream.concat(named.getPeersList().stream(), named.getListenersList().stream())
+        return Stream.of(
+                        named.getPeersList(),
+                        named.getListenersList(),
+                        named.getOldPeersList(),
+                        named.getOldListenersList())
+                .flatMap(List::stream)
                 .map(ProtoUtils::toRaftPeer)
                 .toList();
     }
@@ -483,6 +546,12 @@ public final class ShippedStateMachine
     }
 
     private void offerSoon() {
+        SnapshotParts parts = opened().parts();
+        String history = parts.leader().ownHistory();
+        // Without a history of its own, the store may hold a download of the leader's history.
+        if (history.isEmpty() ? !parts.store().history().isEmpty() : !useHistory(parts, history)) {
+            return;
+        }
         SnapshotInfo info = installing == null ? own.getLatestSnapshot() : null;
         if (info == null || info.getIndex() < 0 || info.getIndex() >= unfinished) {
             return;

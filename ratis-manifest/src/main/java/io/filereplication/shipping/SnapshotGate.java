@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
@@ -53,6 +54,9 @@ public final class SnapshotGate implements ServerInterceptor {
             @Override
             @SuppressWarnings("unchecked") // Both messages have the types of this method.
             public void onMessage(Q message) {
+                if (message instanceof AppendEntriesRequestProto entries && entries.getEntriesCount() == 0) {
+                    onHeartbeat(entries);
+                }
                 if (!(message instanceof InstallSnapshotRequestProto request) || !request.hasNotification()) {
                     super.onMessage(message);
                     return;
@@ -108,6 +112,14 @@ public final class SnapshotGate implements ServerInterceptor {
                 super.onHalfClose();
             }
         };
+    }
+
+    private void onHeartbeat(AppendEntriesRequestProto heartbeat) {
+        ShippedStateMachine machine = groups.apply(RaftGroupId.valueOf(
+                heartbeat.getServerRequest().getRaftGroupId().getId()));
+        if (machine != null) {
+            machine.onHeartbeat(heartbeat);
+        }
     }
 
     private GateDecision decide(InstallSnapshotRequestProto request) {

@@ -20,6 +20,7 @@ import org.apache.ratis.server.RaftServer;
 public record SnapshotParts(
         SnapshotStore store,
         SnapshotDownload download,
+        LeaderCheck leader,
         Scheduler scheduler,
         NodeLog log,
         Consumer<Collection<RaftPeer>> members,

@@ -26,12 +26,18 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -59,6 +65,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The test plays Ratis and the leader. Another member has the same snapshots as this one. */
 class ShippedStateMachineTest {
@@ -84,6 +92,14 @@ class ShippedStateMachineTest {
     private long logCommitted = -1;
 
     private long logFlushed = Long.MAX_VALUE;
+
+    /** The term and the commit index in the leader's next messages. */
+    private long leaderTerm = 1;
+
+    private long leaderCommit = 1_000;
+    private String ownHistory = "";
+    /** The histories that members name. Other members do not respond, unless this is empty. */
+    private final Map<String, String> histories = new HashMap<>();
 
     private final List<SnapshotId> leases = new ArrayList<>();
     private RaftStorage storage;
@@ -128,6 +144,7 @@ class ShippedStateMachineTest {
             throw new IOException(e);
         }
         SnapshotStore offering = store;
+        LeaderCheck leader = new LeaderCheck(new FakeHistories(), scheduler);
         download = new SnapshotDownload(
                 store,
                 new NoFetcher(),
@@ -135,11 +152,26 @@ class ShippedStateMachineTest {
                     leases.add(needed);
                     return offering.offered(NodeId.of("n1"), null);
                 },
+                leader,
                 () -> List.of(OTHER),
                 downloaded,
                 scheduler,
                 log);
-        return new SnapshotParts(store, download, scheduler, log, members -> onMembers.run(), store::close);
+        return new SnapshotParts(store, download, leader, scheduler, log, members -> onMembers.run(), store::close);
+    }
+
+    private final class FakeHistories implements Histories {
+        @Override
+        public String own() {
+            return ownHistory;
+        }
+
+        @Override
+        public CompletableFuture<Optional<String>> of(NodeId member) {
+            return histories.isEmpty() || histories.containsKey(member.value())
+                    ? CompletableFuture.completedFuture(Optional.ofNullable(histories.get(member.value())))
+                    : CompletableFuture.failedFuture(new IOException("unreachable"));
+        }
     }
 
     /** All files are here already. */
@@ -247,8 +279,26 @@ class ShippedStateMachineTest {
     }
 
     private GateDecision ask(long first) {
+        heartbeat();
+        return notification(first);
+    }
+
+    private static RaftRpcRequestProto.Builder fromLeader() {
+        return RaftRpcRequestProto.newBuilder().setRequestorId(LEADER.getId().toByteString());
+    }
+
+    private void heartbeat() {
+        machine.onHeartbeat(AppendEntriesRequestProto.newBuilder()
+                .setServerRequest(fromLeader())
+                .setLeaderTerm(leaderTerm)
+                .addCommitInfos(ProtoUtils.toCommitInfoProto(LEADER, leaderCommit))
+                .build());
+    }
+
+    private GateDecision notification(long first) {
         return machine.answer(InstallSnapshotRequestProto.newBuilder()
-                .setLeaderTerm(1)
+                .setServerRequest(fromLeader())
+                .setLeaderTerm(leaderTerm)
                 .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()
                         .setIndex(12)
                         .setConfigurationEntry(
@@ -263,6 +313,123 @@ class ShippedStateMachineTest {
         Path file = Files.writeString(root.resolve("raft/snapshot"), "counted to " + index);
         store.add(new SnapshotId(1, index), List.of(new OwnFile("snapshot.1_" + index, file, null)));
         Files.delete(file);
+    }
+
+    /** Lets the store take the required history, and then offers a snapshot. */
+    private void needAndOffer(long index) throws Exception {
+        ask(15);
+        scheduler.runAll();
+        offer(index);
+        ask(15);
+        scheduler.advance(Duration.ofSeconds(15));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "new"})
+    void aSnapshotOfAMemberWithAnotherHistoryIsNotDownloaded(String history) throws Exception {
+        ownHistory = history;
+        histories.putAll(Map.of("n4", "new", "n2", "old"));
+        needAndOffer(20);
+
+        assertThat(ask(15)).isEqualTo(new GateDecision.Wait(14));
+        assertThat(download.progress().problem()).contains("n2=belongs to another history");
+
+        histories.remove("n2");
+        scheduler.advance(Duration.ofSeconds(15));
+        assertThat(download.progress().problem()).contains("n2=does not name its history");
+
+        histories.put("n2", "new");
+        scheduler.advance(Duration.ofSeconds(15));
+        assertThat(ask(15)).isEqualTo(new GateDecision.Install(21));
+    }
+
+    @Test
+    void aNewMemberReportsALeaderThatDoesNotNameItsHistory() throws Exception {
+        histories.put("n2", "new");
+        needAndOffer(20);
+
+        assertThat(ask(15)).isEqualTo(new GateDecision.Wait(14));
+        assertThat(download.progress().problem()).contains("the leader has not named its history");
+    }
+
+    @Test
+    void aSnapshotBeyondTheLeadersCommitIndexIsNotDownloaded() throws Exception {
+        leaderCommit = 19;
+        needAndOffer(20);
+
+        assertThat(machine.downloaded()).isNull();
+        assertThat(download.progress().problem()).contains("n2=has 1_20, which is beyond the leader's");
+
+        leaderCommit = 20;
+        heartbeat();
+        scheduler.advance(Duration.ofSeconds(15));
+        assertThat(ask(15)).isEqualTo(new GateDecision.Install(21));
+    }
+
+    @Test
+    void aSnapshotBeyondTheLeadersTermIsNotDownloaded() throws Exception {
+        Path file = Files.writeString(root.resolve("raft/snapshot"), "counted to 20");
+        store.add(new SnapshotId(2, 20), List.of(new OwnFile("snapshot.2_20", file, null)));
+
+        ask(15);
+        scheduler.advance(Duration.ofSeconds(15));
+
+        assertThat(ask(15)).isEqualTo(new GateDecision.Wait(14));
+        assertThat(download.progress().problem()).contains("n2=has 2_20, which is beyond the leader's");
+    }
+
+    @Test
+    void aDownloadedSnapshotIsCheckedAgainstTheCommitIndexOfTheNextLeader() throws Exception {
+        needAndOffer(20);
+        assertThat(ask(15)).isEqualTo(new GateDecision.Install(21));
+
+        leaderTerm = 2;
+        leaderCommit = 19;
+
+        assertThat(notification(15)).as("before its first heartbeat").isInstanceOf(GateDecision.Wait.class);
+        assertThat(ask(15)).isEqualTo(new GateDecision.Wait(14));
+        assertThat(machine.downloaded()).isNull();
+    }
+
+    @Test
+    void aDownloadedSnapshotIsDeletedIfTheNextLeaderHasAnotherHistory() throws Exception {
+        histories.putAll(Map.of("n4", "old", "n2", "old"));
+        needAndOffer(20);
+        assertThat(ask(15)).isEqualTo(new GateDecision.Install(21));
+
+        leaderTerm = 2;
+        histories.put("n4", "new");
+
+        assertThat(ask(15)).isInstanceOf(GateDecision.Wait.class);
+        scheduler.runAll();
+        assertThat(ask(15)).isInstanceOf(GateDecision.Wait.class);
+        assertThat(offered()).isEmpty();
+        assertThat(root.resolve("raft/.filereplication/downloaded")).doesNotExist();
+    }
+
+    /** A recovered member has a new history, and its store still has snapshots with the same terms and indexes. */
+    @Test
+    void aMemberOffersOnlySnapshotsOfItsOwnHistory() throws Exception {
+        ownHistory = "old";
+        scheduler.advance(Duration.ofSeconds(2));
+        offer(20);
+        close();
+        open(RaftStorage.StartupOption.RECOVER);
+        scheduler.advance(Duration.ofSeconds(2));
+        assertThat(store.ofHistory(() -> ownHistory).offered(OTHER, null)).hasSize(1);
+        close();
+
+        ownHistory = "new";
+        open(RaftStorage.StartupOption.RECOVER);
+
+        assertThat(store.ofHistory(() -> ownHistory).offered(OTHER, null)).isEmpty();
+        own.applied(7);
+        machine.takeSnapshot();
+        scheduler.advance(Duration.ofSeconds(2));
+        assertThat(offered()).containsExactly(7L);
+        close();
+        open(RaftStorage.StartupOption.RECOVER);
+        assertThat(offered()).containsExactly(7L);
     }
 
     /** Two leaders can ask at the same time, each on its own thread. */
@@ -410,6 +577,7 @@ class ShippedStateMachineTest {
         machine.takeSnapshot();
         scheduler.runAll();
 
+        heartbeat();
         download.need(20);
         scheduler.runAll();
 

@@ -12,6 +12,7 @@ import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
@@ -27,6 +28,7 @@ final class Questions {
     private static final Logger LOG = LoggerFactory.getLogger(Questions.class);
 
     private final SnapshotPeers peers;
+    private final OfferFilter filter;
     private final Supplier<List<NodeId>> members;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -46,8 +48,14 @@ final class Questions {
 
     /** {@code onAnswer} runs after each answer or failure, on a worker. */
     Questions(
-            SnapshotPeers peers, Supplier<List<NodeId>> members, Scheduler scheduler, NodeLog log, Runnable onAnswer) {
+            SnapshotPeers peers,
+            OfferFilter filter,
+            Supplier<List<NodeId>> members,
+            Scheduler scheduler,
+            NodeLog log,
+            Runnable onAnswer) {
         this.peers = peers;
+        this.filter = filter;
         this.members = members;
         this.scheduler = scheduler;
         this.log = log;
@@ -94,10 +102,15 @@ final class Questions {
         List<SnapshotOffer> offered = List.of();
         String answer = "an unexpected failure";
         try {
-            offered = peers.snapshots(member, lease);
-            answer = offered.isEmpty()
-                    ? "has no snapshot"
-                    : "has " + offered.get(0).id();
+            List<SnapshotOffer> all = peers.snapshots(member, lease);
+            if (all.isEmpty()) {
+                answer = "has no snapshot";
+            } else {
+                OfferFilter.Result selected = filter.select(member, all);
+                offered = selected.accepted();
+                answer = Objects.requireNonNullElse(
+                        selected.rejection(), "has " + all.get(0).id());
+            }
         } catch (FetchException e) {
             answer = e.kind().documentedName().replace('_', ' ');
             LOG.debug("{} did not say which snapshots it has", member, e);

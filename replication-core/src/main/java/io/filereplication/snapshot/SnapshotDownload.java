@@ -125,13 +125,21 @@ public final class SnapshotDownload {
             SnapshotStore store,
             Fetcher fetcher,
             SnapshotPeers peers,
+            OfferFilter filter,
             Supplier<List<NodeId>> members,
             Path target,
             Scheduler scheduler,
             NodeLog log) {
         this.store = store;
         this.fetcher = fetcher;
-        this.questions = new Questions(peers, members, scheduler, log, this::considerAnswers);
+        this.questions = new Questions(
+                peers,
+                (member, offers) ->
+                        isNeeded() ? filter.select(member, offers) : OfferFilter.Result.reject("was only sent a lease"),
+                members,
+                scheduler,
+                log,
+                this::considerAnswers);
         this.target = target;
         this.scheduler = scheduler;
         this.log = log;

@@ -43,6 +43,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -58,6 +59,7 @@ import org.slf4j.LoggerFactory;
  *   partial/own-&lt;number&gt;                   a file of this node's state machine that is being hashed
  *   digests/&lt;sha256&gt;                       digests of each MiB
  *   lists/&lt;term&gt;_&lt;index&gt;-&lt;sha256&gt;       the files of one snapshot
+ *   history                                the history of all these snapshots, as text; missing if they have none
  * </pre>
  *
  * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once.
@@ -75,6 +77,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotStore.class);
 
     private static final String LISTS = Names.OWN + "/lists";
+    private static final String HISTORY = Names.OWN + "/history";
     private static final Pattern LIST_NAME = Pattern.compile("[0-9]{1,19}_[0-9]{1,19}-([0-9a-f]{64})");
 
     /** A member that does not repeat its question for this long no longer needs anything. */
@@ -86,6 +89,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     /** The digests that the state machine has named for the files of its last snapshot, and that were right. */
     private volatile Map<Sha256, String> checkedMd5s = Map.of();
+
+    private volatile String history = "";
 
     private final Disk disk;
     private final Path root;
@@ -175,6 +180,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     // Lists.
 
     private void restore() throws StorageException {
+        if (disk.look(HISTORY) != null) {
+            history = new String(read(HISTORY), StandardCharsets.UTF_8);
+        }
         files.restore();
         NavigableMap<SnapshotId, Snapshot> incomplete = new TreeMap<>();
         for (String name : disk.list(LISTS)) {
@@ -285,6 +293,61 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             disk.deleteAfter(e, name);
             throw e;
         }
+    }
+
+    // The history.
+
+    /** The history to which the snapshots belong; empty if they have none. From memory. */
+    public String history() {
+        return history;
+    }
+
+    /**
+     * Deletes all complete snapshots, and records that later ones belong to another history. Equal terms and indexes mean nothing
+     * across histories. Durable on return. Not for two threads at a time.
+     */
+    public void changeHistory(String next) throws StorageException {
+        synchronized (this) {
+            snapshots.values().forEach(snapshot -> files.release(snapshot.pin()));
+            snapshots.clear();
+            endUnfinished();
+        }
+        arrivals.release();
+        collect(OFFERED);
+        // A list that is left would be restored under the new history.
+        for (String name : disk.list(LISTS)) {
+            if (LIST_NAME.matcher(name).matches()) {
+                disk.delete(LISTS + "/" + name);
+            }
+        }
+        disk.sync(LISTS);
+        // A torn text equals no history, so the next process changes the history again.
+        var unused = write(HISTORY, next.getBytes(StandardCharsets.UTF_8));
+        disk.sync(Names.OWN);
+        history = next;
+    }
+
+    /** Returns a view for members that offers nothing while the snapshots belong to another history than this node's state. */
+    public SnapshotSource ofHistory(Supplier<String> own) {
+        return new SnapshotSource() {
+            @Override
+            public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
+                // The history is read first, because it changes after the old snapshots are gone.
+                boolean isOwn = history.equals(own.get());
+                List<SnapshotOffer> offers = SnapshotStore.this.offered(member, needed);
+                return isOwn ? offers : List.of();
+            }
+
+            @Override
+            public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+                return SnapshotStore.this.open(path, sha256, sizeBytes);
+            }
+
+            @Override
+            public void doubt(FilePath path, Sha256 sha256) {
+                SnapshotStore.this.doubt(path, sha256);
+            }
+        };
     }
 
     // Snapshots of this node's state machine.

@@ -55,7 +55,14 @@ final class SnapshotDownloadTest {
     private void begin() throws Exception {
         store = SnapshotStore.open(directory.resolve("self"), scheduler, CLOCK, log);
         download = new SnapshotDownload(
-                store, peers, peers, () -> List.copyOf(peers.stores.keySet()), target(), scheduler, log);
+                store,
+                peers,
+                peers,
+                (member, offers) -> OfferFilter.Result.accept(offers),
+                () -> List.copyOf(peers.stores.keySet()),
+                target(),
+                scheduler,
+                log);
     }
 
     @AfterEach

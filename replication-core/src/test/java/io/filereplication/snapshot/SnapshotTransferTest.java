@@ -80,6 +80,7 @@ final class SnapshotTransferTest {
                     store,
                     fetcher,
                     fetcher,
+                    (member, offers) -> OfferFilter.Result.accept(offers),
                     () -> List.of(PEER),
                     target,
                     scheduler,

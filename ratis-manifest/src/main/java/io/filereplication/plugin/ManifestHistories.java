@@ -1,0 +1,51 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.shipping.Histories;
+import io.filereplication.status.MemberTransport;
+import io.filereplication.status.StatusMessages;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.protocol.exceptions.StateMachineException;
+
+/**
+ * The histories of a group with a manifest. Uses the request about a member's log, which every build that ships snapshots supports.
+ *
+ * @param transport also reaches the members that only a leader's notification has named, because a new member knows no others
+ * @param isOfApplication true if an application's state machine contains the manifest, and so may not support the request
+ */
+record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, boolean isOfApplication)
+        implements Histories {
+    private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
+
+    @Override
+    public String own() {
+        return Objects.toString(manifest.history(), "");
+    }
+
+    @Override
+    public CompletableFuture<Optional<String>> of(NodeId member) {
+        return transport
+                .ask(member, StatusMessages.questionAboutLog(self))
+                .thenApply(response ->
+                        Optional.ofNullable(StatusMessages.decodeLog(response).history()))
+                .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+                .handle((history, failure) -> {
+                    if (failure == null ? history.isPresent() || isOfApplication : isUnsupported(failure)) {
+                        return failure == null ? history : Optional.empty();
+                    }
+                    throw new CompletionException(member + " does not name its history", failure);
+                });
+    }
+
+    /** An application's state machine may reject the request, or respond with something else. */
+    private boolean isUnsupported(Throwable failure) {
+        Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+        return isOfApplication && (cause instanceof StateMachineException || cause instanceof IllegalArgumentException);
+    }
+}

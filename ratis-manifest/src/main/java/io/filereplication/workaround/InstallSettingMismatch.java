@@ -1,0 +1,121 @@
+package io.filereplication.workaround;
+
+import io.filereplication.log.NodeLog;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps a follower quiet while its leader has the other value of {@code raft.server.log.appender.install.snapshot.enabled}, as during a
+ * rolling upgrade. Ratis 3.3.0 replies {@code CONF_MISMATCH}, the leader retries at once, and both log an error each time.
+ *
+ * <p>This interceptor ends such a call after a pause and without a reply, and reports the cause once a minute. No reply is both safe and
+ * quiet: a leader that streams a snapshot counts it as installed after replies such as {@code IN_PROGRESS}, and logs the failures.
+ */
+public final class InstallSettingMismatch implements ServerInterceptor {
+    private static final Logger LOG = LoggerFactory.getLogger(InstallSettingMismatch.class);
+
+    /** A mismatch has ended if no leader has repeated its request for this long. */
+    private static final Duration EXPIRY = Duration.ofSeconds(15);
+
+    private final boolean expectsChunks;
+    private final Supplier<@Nullable RaftServer> server;
+    private final Executor afterPause;
+    private final Ticker time;
+    private final NodeLog log;
+    private final Map<RaftGroupId, Mismatch> mismatches = new ConcurrentHashMap<>();
+
+    private record Mismatch(String leader, long atNanos) {}
+
+    /**
+     * @param expectsChunks this server's value of the setting
+     * @param server returns null until the server is known; until then, all requests pass
+     * @param pause must be below the heartbeat interval, because the leader sends no heartbeat meanwhile
+     */
+    public InstallSettingMismatch(
+            boolean expectsChunks, Supplier<@Nullable RaftServer> server, Duration pause, Ticker time, NodeLog log) {
+        this.expectsChunks = expectsChunks;
+        this.server = server;
+        this.afterPause = CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS, Runnable::run);
+        this.time = time;
+        this.log = log;
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
+            private boolean isRejected;
+
+            @Override
+            public void onMessage(Q message) {
+                if (isRejected) {
+                    return;
+                }
+                isRejected = message instanceof InstallSnapshotRequestProto request && rejects(request);
+                if (isRejected) {
+                    afterPause.execute(() -> call.close(Status.OK, new Metadata()));
+                } else {
+                    super.onMessage(message);
+                }
+            }
+
+            @Override
+            public void onHalfClose() {
+                if (!isRejected) {
+                    super.onHalfClose();
+                }
+            }
+        };
+    }
+
+    private boolean rejects(InstallSnapshotRequestProto request) {
+        RaftGroupId group =
+                RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
+        if (request.hasSnapshotChunk() == expectsChunks
+                || AppendEntriesFix.log(server.get(), request.getServerRequest().getRaftGroupId()) == null) {
+            mismatches.remove(group);
+            return false;
+        }
+        String leader = request.getServerRequest().getRequestorId().toStringUtf8();
+        Mismatch mismatch = new Mismatch(leader.replaceAll("\\p{Cntrl}", "?"), time.nanoTime());
+        mismatches.put(group, mismatch);
+        log.failure(LOG, "{}: {}", group, describe(mismatch));
+        return true;
+    }
+
+    /** The cause and the way out, while a mismatch keeps this member of the group from its snapshot. Never blocks. */
+    public Optional<String> problem(RaftGroupId group) {
+        return Optional.ofNullable(mismatches.get(group))
+                .filter(mismatch -> time.nanoTime() - mismatch.atNanos() < EXPIRY.toNanos())
+                .map(this::describe);
+    }
+
+    private String describe(Mismatch mismatch) {
+        return "This node needs a snapshot, but the leader " + mismatch.leader()
+                + " transfers snapshots in another way: "
+                + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY + " is " + !expectsChunks
+                + " there and " + expectsChunks
+                + " here. Finish the upgrade, or call shipSnapshots() on all members or on"
+                + " none. This node catches up when a member with its own setting leads";
+    }
+}
