@@ -71,12 +71,12 @@ public record Backup(Path directory, List<FileEntry> files) {
     }
 
     /** The directory of a backup that is being written. */
-    public static Path unfinished(Path backups, String name) {
+    static Path unfinished(Path backups, String name) {
         return backups.resolve(name + UNFINISHED);
     }
 
     /** The backups that were interrupted, if nobody writes one now. */
-    public static List<Path> unfinished(Path backups) throws IOException {
+    static List<Path> unfinished(Path backups) throws IOException {
         try (Stream<Path> all = Files.list(backups)) {
             return all.filter(each -> isNamed(INTERRUPTED, each)).toList();
         }
@@ -87,7 +87,7 @@ public record Backup(Path directory, List<FileEntry> files) {
     }
 
     /** Writes the list, makes all names in {@code unfinished} durable, and then gives the directory its name. */
-    public static Path finish(Path unfinished, View view) throws IOException {
+    static Path finish(Path unfinished, View view) throws IOException {
         List<FileEntry> files = view.files();
         Files.createDirectories(unfinished.resolve(FilePath.RESERVED_SEGMENT));
         Path list = unfinished.resolve(LIST);
