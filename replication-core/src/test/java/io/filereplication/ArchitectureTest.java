@@ -67,6 +67,14 @@ class ArchitectureTest {
     }
 
     @Test
+    void thePartsOfThePullerFormNoCycle() {
+        slices().assignedFrom(classesOf(ROOT + ".pull"))
+                .should()
+                .beFreeOfCycles()
+                .check(CLASSES);
+    }
+
+    @Test
     void everyPackageHasALayer() {
         classes()
                 .should()
@@ -137,6 +145,23 @@ class ArchitectureTest {
 
     private static Stream<String> words(String text) {
         return Arrays.stream(text.split(" ", -1)).filter(word -> !word.isEmpty());
+    }
+
+    /** One slice for each top-level class of the package, with its nested classes. */
+    private static SliceAssignment classesOf(String packageName) {
+        return new SliceAssignment() {
+            @Override
+            public SliceIdentifier getIdentifierOf(JavaClass javaClass) {
+                return javaClass.getPackageName().equals(packageName)
+                        ? SliceIdentifier.of(javaClass.getName().replaceFirst("\\$.*", ""))
+                        : SliceIdentifier.ignore();
+            }
+
+            @Override
+            public String getDescription() {
+                return "classes of " + packageName;
+            }
+        };
     }
 
     private static SliceAssignment packages() {

@@ -2,13 +2,16 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PendingChanges.State;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -53,7 +56,21 @@ final class CatchUpScan {
         FINDING_MISSING
     }
 
-    private final Puller puller;
+    private final PullerConfig config;
+    private final ManifestView manifest;
+    private final LocalFiles files;
+    private final Scheduler scheduler;
+    private final InstantSource wallClock;
+    private final NodeLog log;
+    private final Backoff backoff;
+    private final Counters counters;
+    private final Selection selection;
+    private final Readiness readiness;
+    private final PendingChanges changes;
+    private final PullQueue queue;
+    private final Removals removals;
+    private final Reconciler reconciler;
+    private final PublishQueue publishQueue;
     private final List<Search> searches = List.of(new Search(true), new Search(false));
     private final SerialTask task;
 
@@ -92,9 +109,39 @@ final class CatchUpScan {
         }
     }
 
-    CatchUpScan(Puller puller) {
-        this.puller = puller;
-        this.task = new SerialTask(puller, this::step);
+    CatchUpScan(
+            PullerConfig config,
+            ManifestView manifest,
+            LocalFiles files,
+            Scheduler scheduler,
+            InstantSource wallClock,
+            NodeLog log,
+            ActiveThreads threads,
+            Backoff backoff,
+            Counters counters,
+            Selection selection,
+            Readiness readiness,
+            PendingChanges changes,
+            PullQueue queue,
+            Removals removals,
+            Reconciler reconciler,
+            PublishQueue publishQueue) {
+        this.config = config;
+        this.manifest = manifest;
+        this.files = files;
+        this.scheduler = scheduler;
+        this.wallClock = wallClock;
+        this.log = log;
+        this.backoff = backoff;
+        this.counters = counters;
+        this.selection = selection;
+        this.readiness = readiness;
+        this.changes = changes;
+        this.queue = queue;
+        this.removals = removals;
+        this.reconciler = reconciler;
+        this.publishQueue = publishQueue;
+        this.task = new SerialTask(scheduler, threads, this::step);
     }
 
     /** This process's writer session is open. Starts the first scan. Never blocks. */
@@ -106,7 +153,7 @@ final class CatchUpScan {
 
     private synchronized void schedulePeriodic() {
         if (!closed) {
-            periodic = puller.scheduler.schedule(puller.backoff.jittered(puller.config.catchUpInterval()), () -> {
+            periodic = scheduler.schedule(backoff.jittered(config.catchUpInterval()), () -> {
                 request();
                 schedulePeriodic();
             });
@@ -126,9 +173,9 @@ final class CatchUpScan {
         if (closed || !deferred || scanning || soon != null) {
             return;
         }
-        Duration pause = puller.backoff.jittered(puller.config.initialBackoff());
+        Duration pause = backoff.jittered(config.initialBackoff());
         Duration rest = Duration.ofNanos(restNanos);
-        soon = puller.scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
+        soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
     }
 
     /** Requests a scan after a pause, because a failed pull was dropped from memory or a scan broke off. The pause grows each time. */
@@ -136,9 +183,8 @@ final class CatchUpScan {
         if (closed || repeat != null) {
             return;
         }
-        Duration pause = puller.backoff.pause(
-                puller.config.initialBackoff(), puller.config.maxBackoff(), Math.min(repeats++, MAX_STEPS));
-        repeat = puller.scheduler.schedule(pause, () -> {
+        Duration pause = backoff.pause(config.initialBackoff(), config.maxBackoff(), Math.min(repeats++, MAX_STEPS));
+        repeat = scheduler.schedule(pause, () -> {
             synchronized (this) {
                 repeat = null;
             }
@@ -200,20 +246,20 @@ final class CatchUpScan {
         if (phase != Phase.IDLE && givesWay()) {
             giveUp();
         }
-        long begun = puller.scheduler.nanoTime();
+        long begun = scheduler.nanoTime();
         if (phase == Phase.IDLE && !begin()) {
             return;
         }
         try {
             onePage();
         } catch (StorageException e) {
-            puller.counters.storageFailure(LOG, "storage failure during a scan of the manifest; will retry", e);
+            counters.storageFailure(LOG, "storage failure during a scan of the manifest; will retry", e);
             breakOff();
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "a scan of the manifest failed unexpectedly; will retry", e);
+            log.error(LOG, "a scan of the manifest failed unexpectedly; will retry", e);
             breakOff();
         }
-        spentNanos += puller.scheduler.nanoTime() - begun;
+        spentNanos += scheduler.nanoTime() - begun;
         if (phase != Phase.IDLE && !isWaiting() && !task.isPausing()) {
             task.request();
         } else if (phase == Phase.IDLE && isAsked()) {
@@ -223,7 +269,7 @@ final class CatchUpScan {
 
     /** Returns true if the running scan must give way to the requested one. While no pull may start, only a new scan can find files to remove. */
     private boolean givesWay() {
-        boolean stuck = isWaiting() && puller.queue.isStopped();
+        boolean stuck = isWaiting() && queue.isStopped();
         synchronized (this) {
             return anew || (asked && stuck);
         }
@@ -251,7 +297,7 @@ final class CatchUpScan {
         if (!opened) {
             return false;
         }
-        if (isAsked() && !puller.manifest.isSettled()) {
+        if (isAsked() && !manifest.isSettled()) {
             // Only a settled manifest shows which files a snapshot removed. A full disk may wait for that.
             task.requestIn(UNSETTLED_PAUSE);
             return false;
@@ -269,11 +315,11 @@ final class CatchUpScan {
                 soon = null;
             }
         }
-        puller.readiness.scanBegan();
+        readiness.scanBegan();
         spentNanos = 0;
         forgetOutdated();
         Progress last = progress;
-        progress = new Progress(puller.wallClock.millis(), last.completedAt(), last.scans(), 0, 0);
+        progress = new Progress(wallClock.millis(), last.completedAt(), last.scans(), 0, 0);
         enter(Phase.COMPARING_HISTORIES);
         return true;
     }
@@ -283,10 +329,10 @@ final class CatchUpScan {
      * next attempt at these files.
      */
     private void forgetOutdated() {
-        for (Pull pull : puller.queue.all()) {
-            FileEntry entry = puller.manifest.get(pull.path());
+        for (Pull pull : queue.all()) {
+            FileEntry entry = manifest.get(pull.path());
             if (entry == null || entry.contentLsn().isAfter(pull.entry.contentLsn())) {
-                puller.queue.outdated(pull);
+                queue.outdated(pull);
             }
         }
     }
@@ -302,17 +348,17 @@ final class CatchUpScan {
     private void onePage() throws StorageException {
         switch (phase) {
             case COMPARING_HISTORIES -> {
-                puller.files.opened();
-                puller.queue.begin();
+                files.opened();
+                queue.begin();
                 difference = new State();
-                comparison = puller.changes.comparison();
-                enter(puller.changes.isComparing() ? Phase.COMPARING_FILES : Phase.FINDING_REMOVALS);
+                comparison = changes.comparison();
+                enter(changes.isComparing() ? Phase.COMPARING_FILES : Phase.FINDING_REMOVALS);
             }
             case COMPARING_FILES -> compareFiles();
             case COMPARING_ENTRIES -> compareEntries();
             case FINDING_REMOVALS -> findRemovals();
             case COLLECTING -> {
-                puller.files.collect();
+                files.collect();
                 enter(Phase.FINDING_MISSING);
             }
             case FINDING_MISSING -> findMissing();
@@ -321,8 +367,8 @@ final class CatchUpScan {
     }
 
     private void compareFiles() {
-        List<PublishedFile> page = puller.files.page(cursor, PAGE);
-        if (puller.files.distrust() != null || (cursor == null && page.isEmpty())) {
+        List<PublishedFile> page = files.page(cursor, PAGE);
+        if (files.distrust() != null || (cursor == null && page.isEmpty())) {
             compared(null);
             return;
         }
@@ -339,21 +385,21 @@ final class CatchUpScan {
 
     /** Returns true if the manifest has no file at this path, or another one that this node does not want. */
     private boolean isSuperfluous(PublishedFile file) {
-        FileEntry registered = puller.manifest.get(file.path());
-        return registered == null || (!registered.hasContentOf(file.entry()) && !puller.wants(registered));
+        FileEntry registered = manifest.get(file.path());
+        return registered == null || (!registered.hasContentOf(file.entry()) && !selection.wants(registered));
     }
 
     private void compareEntries() {
-        List<FileEntry> page = puller.manifest.page(cursor, PAGE);
+        List<FileEntry> page = manifest.page(cursor, PAGE);
         for (FileEntry entry : page) {
-            if (puller.wants(entry) && !puller.files.isPublished(entry)) {
+            if (selection.wants(entry) && !files.isPublished(entry)) {
                 difference.put(entry);
             }
             cursor = entry.path();
         }
         if (difference.paths().size() > MAX_CHANGING) {
             compared(null);
-        } else if (page.isEmpty() && puller.manifest.isMidChange()) {
+        } else if (page.isEmpty() && manifest.isMidChange()) {
             // The difference may have a part of that change, which must not become a step of its own.
             task.requestIn(UNSETTLED_PAUSE);
         } else if (page.isEmpty()) {
@@ -362,21 +408,20 @@ final class CatchUpScan {
     }
 
     private void compared(@Nullable State change) {
-        puller.changes.compared(comparison, change);
-        puller.queue.changeEnded(puller.queue.all().stream().map(Pull::path).toList());
-        if (change != null && puller.changes.isUnfinished(change)) {
-            puller.scheduler.schedule(
-                    PATIENCE, () -> puller.scheduler.executeSoon(() -> puller.publishQueue.giveUp(change)));
+        changes.compared(comparison, change);
+        queue.changeEnded(queue.all().stream().map(Pull::path).toList());
+        if (change != null && changes.isUnfinished(change)) {
+            scheduler.schedule(PATIENCE, () -> scheduler.executeSoon(() -> publishQueue.giveUp(change)));
         }
         difference = new State();
         enter(Phase.FINDING_REMOVALS);
     }
 
     private void findRemovals() {
-        List<PublishedFile> page = puller.files.distrust() == null ? puller.files.page(cursor, PAGE) : List.of();
+        List<PublishedFile> page = files.distrust() == null ? files.page(cursor, PAGE) : List.of();
         for (PublishedFile file : page) {
             if (isSuperfluous(file)) {
-                puller.removals.add(file.path());
+                removals.add(file.path());
             }
             cursor = file.path();
         }
@@ -405,11 +450,10 @@ final class CatchUpScan {
     private void finish() {
         phase = Phase.IDLE;
         Progress now = progress;
-        progress = new Progress(
-                now.startedAt(), puller.wallClock.millis(), now.scans() + 1, now.scanned(), now.enqueued());
-        boolean complete = puller.readiness.scanFinished();
+        progress = new Progress(now.startedAt(), wallClock.millis(), now.scans() + 1, now.scanned(), now.enqueued());
+        boolean complete = readiness.scanFinished();
         if (now.enqueued() > 0) {
-            puller.log.info(
+            log.info(
                     LOG,
                     "a scan of the manifest finished: {} entries, {} files are missing here",
                     now.scanned(),
@@ -446,7 +490,7 @@ final class CatchUpScan {
         /** Returns true if the search waits and the queue has room now. */
         boolean mayGoOn() {
             FileEntry next = waitsFor;
-            return next != null && puller.queue.isBelowHighWater(next);
+            return next != null && queue.isBelowHighWater(next);
         }
 
         /** Checks one page of the manifest, or less if the queue becomes full. */
@@ -455,13 +499,13 @@ final class CatchUpScan {
                 return;
             }
             waitsFor = null;
-            List<FileEntry> page = puller.manifest.page(last, PAGE);
+            List<FileEntry> page = manifest.page(last, PAGE);
             done = page.isEmpty();
             long scanned = 0;
             long enqueued = 0;
             for (FileEntry entry : page) {
                 if (PullQueue.isSmall(entry) == small) {
-                    PullQueue.Offer offer = puller.queue.isBelowHighWater(entry) ? look(entry) : PullQueue.Offer.FULL;
+                    PullQueue.Offer offer = queue.isBelowHighWater(entry) ? look(entry) : PullQueue.Offer.FULL;
                     if (offer == PullQueue.Offer.FULL) {
                         waitForRoom(entry);
                         break;
@@ -475,22 +519,21 @@ final class CatchUpScan {
         }
 
         private PullQueue.@Nullable Offer look(FileEntry entry) {
-            if (!puller.wants(entry)) {
+            if (!selection.wants(entry)) {
                 return null;
             }
             if (isHere(entry)) {
-                puller.queue.foundHere(entry);
-                puller.arrived(entry);
+                queue.foundHere(entry);
+                reconciler.arrived(entry);
                 return null;
             }
-            return puller.queue.offer(entry, Occasion.SCAN);
+            return queue.offer(entry, Occasion.SCAN);
         }
 
         /** Returns true if the file is on this node. A file that cannot be checked counts as missing, and its pull checks again. */
         private boolean isHere(FileEntry entry) {
             try {
-                return puller.files.published(entry.path()) != null
-                        && puller.files.look(entry) == LocalFiles.Presence.HERE;
+                return files.published(entry.path()) != null && files.look(entry) == LocalFiles.Presence.HERE;
             } catch (StorageException e) {
                 LOG.debug("{}: cannot check if the file is here", entry.version(), e);
                 return false;
@@ -500,7 +543,7 @@ final class CatchUpScan {
         /** Sets the flag first and then checks again, so that room made in between is noticed. */
         private void waitForRoom(FileEntry entry) {
             waitsFor = entry;
-            if (puller.queue.isBelowHighWater(entry)) {
+            if (queue.isBelowHighWater(entry)) {
                 waitsFor = null;
             }
         }

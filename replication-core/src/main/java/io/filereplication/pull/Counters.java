@@ -2,6 +2,8 @@ package io.filereplication.pull;
 
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.log.NodeLog;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.HashMap;
@@ -12,6 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,13 +31,17 @@ final class Counters {
         final Map<FetchException.Kind, Long> failures = new ConcurrentHashMap<>();
     }
 
-    private final Puller puller;
+    private final PullerConfig config;
+    private final Scheduler scheduler;
+    private final NodeLog log;
     private final Map<PullNumber, LongAdder> totals = new EnumMap<>(PullNumber.class);
     private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
     private final AtomicBoolean haveTimingsFailed = new AtomicBoolean();
 
-    Counters(Puller puller) {
-        this.puller = puller;
+    Counters(PullerConfig config, Scheduler scheduler, NodeLog log) {
+        this.config = config;
+        this.scheduler = scheduler;
+        this.log = log;
         for (PullNumber number : PullNumber.values()) {
             totals.put(number, new LongAdder());
         }
@@ -59,7 +66,7 @@ final class Counters {
     /** Counts and logs a failure of this node's disk. */
     void storageFailure(Logger logger, String format, @Nullable Object... arguments) {
         add(PullNumber.STORAGE_FAILURE);
-        puller.log.failure(logger, format, arguments);
+        log.failure(logger, format, arguments);
     }
 
     void bytesFrom(NodeId peer, long bytes) {
@@ -97,22 +104,21 @@ final class Counters {
 
     /** Reports the time since {@code begunNanos} to a method of the {@link PullTimings}. Logs only their first exception. */
     void time(long begunNanos, BiConsumer<PullTimings, Duration> step) {
-        PullTimings timings = puller.config.timings();
+        PullTimings timings = config.timings();
         try {
-            step.accept(timings, Duration.ofNanos(Math.max(0, puller.scheduler.nanoTime() - begunNanos)));
+            step.accept(timings, Duration.ofNanos(Math.max(0, scheduler.nanoTime() - begunNanos)));
         } catch (RuntimeException e) {
             if (!haveTimingsFailed.getAndSet(true)) {
-                puller.log.error(LOG, "{} failed; further failures of it are not logged", timings, e);
+                log.error(LOG, "{} failed; further failures of it are not logged", timings, e);
             }
         }
     }
 
-    /** The counters, and the current numbers of the queue and the scan. */
-    PullerStats stats() {
+    /** The counters. {@code addGauges} adds the current numbers of other parts. */
+    PullerStats stats(Consumer<Map<PullNumber, Long>> addGauges) {
         Map<PullNumber, Long> numbers = new EnumMap<>(PullNumber.class);
         totals.forEach((number, total) -> numbers.put(number, total.sum()));
-        puller.queue.addTo(numbers);
-        puller.scan.addTo(numbers);
+        addGauges.accept(numbers);
         Map<NodeId, PeerPullStats> byPeer = new HashMap<>();
         peers.forEach(
                 (id, peer) -> byPeer.put(id, new PeerPullStats(peer.files.sum(), peer.bytes.sum(), peer.failures)));

@@ -10,6 +10,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.PullAttempt.Verdict;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -38,18 +39,36 @@ final class EarlyFetch {
 
     private static final int MAX_WITHOUT_ROOM = 1_024;
 
-    private final Puller puller;
+    private final PullerConfig config;
     private final LocalFiles files;
+    private final Scheduler scheduler;
     private final NodeLog log;
+    private final ActiveThreads threads;
+    private final Selection selection;
+    private final PullQueue queue;
+    private final PullAttempt.Context attemptContext;
     /** Larger files that are being fetched. */
     private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
     /** Larger files whose last fetch found no room, until the member asks again. */
     private final Set<FileToHold> withoutRoom = ConcurrentHashMap.newKeySet();
 
-    EarlyFetch(Puller puller) {
-        this.puller = puller;
-        this.files = puller.files;
-        this.log = puller.log;
+    EarlyFetch(
+            PullerConfig config,
+            LocalFiles files,
+            Scheduler scheduler,
+            NodeLog log,
+            ActiveThreads threads,
+            Selection selection,
+            PullQueue queue,
+            PullAttempt.Context attemptContext) {
+        this.config = config;
+        this.files = files;
+        this.scheduler = scheduler;
+        this.log = log;
+        this.threads = threads;
+        this.selection = selection;
+        this.queue = queue;
+        this.attemptContext = attemptContext;
     }
 
     /** One file of a request. */
@@ -77,7 +96,7 @@ final class EarlyFetch {
     /** Returns an answer for each file, in order. Blocks on the network and the disk. */
     List<HoldAnswer> hold(NodeId asker, List<FileToHold> wanted) {
         List<Item> items = wanted.stream().map(file -> new Item(asker, file)).toList();
-        puller.threads.run(() -> hold(items, asker));
+        threads.run(() -> hold(items, asker));
         return items.stream()
                 .map(item -> item.answer == null ? HoldAnswer.BUSY : item.answer)
                 .toList();
@@ -86,7 +105,7 @@ final class EarlyFetch {
     private void hold(List<Item> items, NodeId asker) throws InterruptedException {
         List<Item> toHold = new ArrayList<>();
         for (Item item : items) {
-            if (puller.wants(item.entry)) {
+            if (selection.wants(item.entry)) {
                 toHold.add(item);
             } else {
                 item.answer = HoldAnswer.NOT_WANTED;
@@ -127,10 +146,10 @@ final class EarlyFetch {
     private void fetchInBackground(NodeId asker, Item item) {
         boolean hadNoRoom = withoutRoom.remove(item.file);
         boolean isRunning = background.contains(item.file);
-        if (!isRunning && background.size() < puller.config.workers() && background.add(item.file)) {
-            isRunning = puller.scheduler.tryExecute(() -> {
+        if (!isRunning && background.size() < config.workers() && background.add(item.file)) {
+            isRunning = scheduler.tryExecute(() -> {
                 try {
-                    puller.threads.run(() -> fetchLarge(asker, item.file));
+                    threads.run(() -> fetchLarge(asker, item.file));
                 } finally {
                     background.remove(item.file);
                 }
@@ -174,8 +193,8 @@ final class EarlyFetch {
         List<LocalFiles.Whole> received = new ArrayList<>();
         try {
             for (Item item : items) {
-                Pull pull = new Pull(item.entry, Occasion.REGISTERED, puller.scheduler.nanoTime());
-                PullAttempt attempt = new PullAttempt(puller, pull, List.of(asker));
+                Pull pull = new Pull(item.entry, Occasion.REGISTERED, scheduler.nanoTime());
+                PullAttempt attempt = new PullAttempt(attemptContext, pull, List.of(asker));
                 attempts.add(attempt);
                 attempt.openPartial();
                 if (!attempt.hasEnded()) {
@@ -183,7 +202,7 @@ final class EarlyFetch {
                 }
             }
             while (!open.isEmpty()) {
-                PullAttempt.askNextPeer(puller, open);
+                PullAttempt.askNextPeer(attemptContext, open);
                 open.removeIf(PullAttempt::hasEnded);
             }
             for (int i = 0; i < items.size(); i++) {
@@ -206,6 +225,6 @@ final class EarlyFetch {
             attempts.forEach(PullAttempt::closePartial);
         }
         promise(whole);
-        whole.forEach(item -> puller.queue.foundKept(item.entry));
+        whole.forEach(item -> queue.foundKept(item.entry));
     }
 }

@@ -1,86 +1,77 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
-import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Pull.Occasion;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Changed;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Result;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Iterator;
-import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Publishes kept files and ends their pulls. The files of a change are published in one switch, when {@link PendingChanges} says that all are
- * here. Other files wait in this queue and are published in batches.
+ * here. Other files wait in the {@link PublishLine} and are published in batches.
  *
- * <p>Thread-safe. One serial task publishes, and the non-private methods never block. Code under the lock of this object calls no other
- * part.
+ * <p>Thread-safe. One serial task publishes, and the non-private methods never block.
  */
 final class PublishQueue {
     private static final Logger LOG = LoggerFactory.getLogger(PublishQueue.class);
-    private static final int AT_A_TIME = 1_000;
     /** The pause before refused changes are retried. */
     private static final Duration PAUSE = Duration.ofSeconds(1);
 
-    private final Puller puller;
-    private final PullQueue queue;
+    private final LocalFiles files;
+    private final Scheduler scheduler;
+    private final NodeLog log;
+    private final Counters counters;
+    private final Selection selection;
+    private final Announcements announcements;
+    private final Readiness readiness;
     private final PendingChanges changes;
+    private final PublishLine publishable;
+    private final PullQueue queue;
+    private final Removals removals;
+    private final Reconciler reconciler;
+    private final Wakeups wakeups;
     private final SerialTask task;
-    /** Kept files that wait for no other file, oldest first. */
-    private final Set<Pull> waiting = new LinkedHashSet<>();
-    /** True from {@link #take} until the taken pulls have ended or wait elsewhere. */
-    private volatile boolean hasTaken;
     /** True while a timer waits to retry the refused changes. */
     private volatile boolean retries;
 
-    PublishQueue(Puller puller) {
-        this.puller = puller;
-        this.queue = puller.queue;
-        this.changes = puller.changes;
-        this.task = new SerialTask(puller, this::publishSome);
-    }
-
-    /** Takes over the pull of a kept file. Call {@link #wake} afterwards, once for all files of a batch. */
-    void add(Pull pull) {
-        if (!leaveToChange(pull)) {
-            synchronized (this) {
-                if (pull.become(Pull.State.PUBLISHING, "its file is kept")) {
-                    waiting.add(pull);
-                }
-            }
-        }
-    }
-
-    /** Returns true if an unfinished change will publish the file. */
-    private boolean leaveToChange(Pull pull) {
-        boolean isAwaited = changes.awaits(pull.entry) && queue.awaitChange(pull);
-        if (isAwaited) {
-            boolean unused = changes.arrived(pull.entry);
-        }
-        return isAwaited;
-    }
-
-    /** Forgets a pull that has ended. */
-    synchronized void remove(Pull pull) {
-        waiting.remove(pull);
-    }
-
-    synchronized boolean isFull() {
-        return waiting.size() >= puller.config.queueSize();
-    }
-
-    synchronized boolean isEmpty() {
-        return waiting.isEmpty() && !hasTaken;
+    PublishQueue(
+            LocalFiles files,
+            Scheduler scheduler,
+            NodeLog log,
+            ActiveThreads threads,
+            Counters counters,
+            Selection selection,
+            Announcements announcements,
+            Readiness readiness,
+            PendingChanges changes,
+            PublishLine publishable,
+            PullQueue queue,
+            Removals removals,
+            Reconciler reconciler,
+            Wakeups wakeups) {
+        this.files = files;
+        this.scheduler = scheduler;
+        this.log = log;
+        this.counters = counters;
+        this.selection = selection;
+        this.announcements = announcements;
+        this.readiness = readiness;
+        this.changes = changes;
+        this.publishable = publishable;
+        this.queue = queue;
+        this.removals = removals;
+        this.reconciler = reconciler;
+        this.wakeups = wakeups;
+        this.task = new SerialTask(scheduler, threads, this::publishSome);
     }
 
     /** There may be something to publish. */
@@ -97,35 +88,22 @@ final class PublishQueue {
             changes.refused(change);
             retrySoon();
         }
-        List<Pull> pulls = take();
+        List<Pull> pulls = publishable.take();
         try {
-            if (pulls.removeIf(this::leaveToChange)) {
+            if (pulls.removeIf(queue::leaveToChange)) {
                 wake(); // a change began while these files waited here
             }
             publish(pulls);
         } finally {
-            hasTaken = false;
-            puller.worker.wake(); // no pull starts while this queue is full
+            publishable.takenAreDone();
+            wakeups.wakeWorkers(); // no pull starts while the line is full
         }
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted while files were published");
         }
-        if (change != null || !isEmpty()) {
+        if (change != null || !publishable.isEmpty()) {
             wake();
         }
-    }
-
-    /** Takes the files of the next switch, each with a different path. */
-    private synchronized List<Pull> take() {
-        Map<FilePath, Pull> taken = new LinkedHashMap<>();
-        for (Iterator<Pull> each = waiting.iterator(); each.hasNext() && taken.size() < AT_A_TIME; ) {
-            Pull pull = each.next();
-            if (taken.putIfAbsent(pull.path(), pull) == null) {
-                each.remove();
-            }
-        }
-        hasTaken = !taken.isEmpty();
-        return new ArrayList<>(taken.values());
     }
 
     // Files that do not wait for others.
@@ -135,14 +113,14 @@ final class PublishQueue {
             return;
         }
         List<Outcome> outcomes = List.of();
-        long begun = puller.scheduler.nanoTime();
+        long begun = scheduler.nanoTime();
         try {
             Changed changed =
-                    puller.files.publish(pulls.stream().map(pull -> pull.entry).toList());
+                    files.publish(pulls.stream().map(pull -> pull.entry).toList());
             outcomes = changed.files();
-            changed.removed().forEach(puller::removed);
+            changed.removed().forEach(reconciler::removed);
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "publishing files failed unexpectedly; will retry", e);
+            log.error(LOG, "publishing files failed unexpectedly; will retry", e);
         } finally {
             for (int i = 0; i < pulls.size(); i++) {
                 conclude(pulls.get(i), i < outcomes.size() ? outcomes.get(i) : null, begun);
@@ -169,7 +147,7 @@ final class PublishQueue {
             }
             case SUPERSEDED -> {
                 if (queue.supersede(pull, "superseded or deleted before it was published")) {
-                    puller.lookAgain(entry.path(), null);
+                    reconciler.lookAgain(entry.path(), null);
                 }
             }
             case POSTPONED -> queue.retrySoon(pull, "the manifest is being loaded or changed");
@@ -192,27 +170,27 @@ final class PublishQueue {
 
     /** Counts and logs the failure, and describes it for people. */
     private String noted(FileEntry file, @Nullable StorageException reason) {
-        puller.counters.storageFailure(LOG, "cannot publish {}; will retry", file.version(), reason);
+        counters.storageFailure(LOG, "cannot publish {}; will retry", file.version(), reason);
         return "cannot publish the file: " + (reason == null ? "" : reason.getMessage());
     }
 
     private void count(Pull pull, long begun) {
-        boolean own = puller.isOwn(pull.entry);
-        puller.counters.time(begun, (timings, took) -> timings.published(pull.entry.sizeBytes(), took));
-        puller.counters.add(own && !pull.fromPeer ? PullNumber.PUBLISHED_LOCAL : PullNumber.PULLED);
+        boolean own = selection.isOwn(pull.entry);
+        counters.time(begun, (timings, took) -> timings.published(pull.entry.sizeBytes(), took));
+        counters.add(own && !pull.fromPeer ? PullNumber.PUBLISHED_LOCAL : PullNumber.PULLED);
         if (!own && pull.occasion == Occasion.REGISTERED) {
-            puller.counters.time(pull.createdAtNanos, PullTimings::registeredToPublished);
+            counters.time(pull.createdAtNanos, PullTimings::registeredToPublished);
         }
     }
 
     private void tell(FileEntry file, Outcome outcome) {
         try {
             if (outcome.result() == Result.PUBLISHED) {
-                puller.announcements.published(file, outcome.replaced());
+                announcements.published(file, outcome.replaced());
             }
-            puller.arrived(file);
+            reconciler.arrived(file);
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "{} is here, but a follow-up step failed", file.version(), e);
+            log.error(LOG, "{} is here, but a follow-up step failed", file.version(), e);
         }
     }
 
@@ -220,23 +198,23 @@ final class PublishQueue {
 
     /** Returns false if the change must be tried again. */
     private boolean publish(PendingChanges.State change) {
-        List<FileEntry> files = change.files();
-        long begun = puller.scheduler.nanoTime();
+        List<FileEntry> entries = change.files();
+        long begun = scheduler.nanoTime();
         Changed changed;
         try {
-            changed = puller.files.change(files, change.removed(), () -> changes.isUnfinished(change));
+            changed = files.change(entries, change.removed(), () -> changes.isUnfinished(change));
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "publishing a change failed unexpectedly; will retry", e);
+            log.error(LOG, "publishing a change failed unexpectedly; will retry", e);
             return false;
         }
         if (!changed.hasChanged() && !changes.isUnfinished(change)) {
             return true;
         }
         // This reports removals at once, because a retry of the change would not report them again.
-        changed.removed().forEach(puller::removed);
+        changed.removed().forEach(reconciler::removed);
         boolean isDone = changed.hasChanged();
-        for (int i = 0; i < files.size(); i++) {
-            FileEntry file = files.get(i);
+        for (int i = 0; i < entries.size(); i++) {
+            FileEntry file = entries.get(i);
             Outcome outcome = changed.files().get(i);
             if (outcome.result() == Result.PUBLISHED || outcome.result() == Result.ALREADY_HERE) {
                 Pull pull = queue.find(file);
@@ -247,7 +225,7 @@ final class PublishQueue {
                 tell(file, outcome);
             } else {
                 isDone = false;
-                if (!puller.files.isKept(file)) {
+                if (!files.isKept(file)) {
                     queue.fetchAgain(file);
                 } else if (outcome.result() == Result.FAILED) {
                     String reason = noted(file, outcome.failure());
@@ -256,8 +234,8 @@ final class PublishQueue {
             }
         }
         // The disk may have refused to remove some files.
-        boolean mayRemove = puller.files.distrust() == null;
-        isDone &= !mayRemove || change.removed().stream().allMatch(path -> puller.files.published(path) == null);
+        boolean mayRemove = files.distrust() == null;
+        isDone &= !mayRemove || change.removed().stream().allMatch(path -> files.published(path) == null);
         if (!isDone) {
             return false;
         }
@@ -271,7 +249,7 @@ final class PublishQueue {
     private void retrySoon() {
         if (!retries) {
             retries = true;
-            puller.scheduler.schedule(PAUSE, () -> {
+            scheduler.schedule(PAUSE, () -> {
                 retries = false;
                 changes.retry();
                 task.request();
@@ -283,7 +261,7 @@ final class PublishQueue {
     void giveUpChangeOf(FileEntry entry) {
         PendingChanges.State change = changes.giveUp(entry.path());
         if (change != null) {
-            puller.log.warn(
+            log.warn(
                     LOG,
                     "no room for {} beside the old files: this node applies the change file by file, so readers may see part of it",
                     entry.version());
@@ -295,7 +273,7 @@ final class PublishQueue {
     void giveUp(PendingChanges.State difference) {
         PendingChanges.State change = changes.giveUp(difference);
         if (change != null) {
-            puller.log.info(
+            log.info(
                     LOG,
                     "catching up takes long: this node now publishes each file as soon as it is complete, so readers"
                             + " may see part of a change until the node is ready");
@@ -304,8 +282,8 @@ final class PublishQueue {
     }
 
     private void publishOneByOne(PendingChanges.State change) {
-        puller.readiness.changeGivenUp();
-        change.removed().forEach(puller.removals::add);
+        readiness.changeGivenUp();
+        change.removed().forEach(removals::add);
         queue.changeEnded(change.paths().keySet());
     }
 }

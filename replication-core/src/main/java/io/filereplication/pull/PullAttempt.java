@@ -1,6 +1,7 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
+import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
@@ -11,7 +12,9 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.MeteredFile;
+import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -20,6 +23,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -55,9 +59,23 @@ final class PullAttempt {
         STOPPED
     }
 
+    /**
+     * The parts that all attempts use.
+     *
+     * @param isNeeded returns true if a change or view needs a version that is no longer registered
+     */
+    record Context(
+            ManifestView manifest,
+            LocalFiles files,
+            Fetcher fetcher,
+            Predicate<FileEntry> isNeeded,
+            Counters counters,
+            Scheduler scheduler,
+            NodeLog log) {}
+
     final Pull pull;
 
-    private final Puller puller;
+    private final Context context;
     private final FileEntry entry;
     /** The peers to ask, in order. */
     private final List<NodeId> peers;
@@ -74,8 +92,8 @@ final class PullAttempt {
     private String reason = "not begun";
 
     /** {@code candidates} are in the order to ask. Peers that sent bad bytes of this version are moved to the end. */
-    PullAttempt(Puller puller, Pull pull, List<NodeId> candidates) {
-        this.puller = puller;
+    PullAttempt(Context context, Pull pull, List<NodeId> candidates) {
+        this.context = context;
         this.pull = pull;
         this.entry = pull.entry;
         this.peers = pull.sentBadBytes.isEmpty()
@@ -89,14 +107,14 @@ final class PullAttempt {
 
     /** Ends the attempt if the version is not needed or may be here. Otherwise opens the partial file. */
     void begin() throws InterruptedException {
-        FileEntry registered = puller.manifest.get(entry.path());
+        FileEntry registered = context.manifest().get(entry.path());
         boolean isRegistered = registered != null && registered.version().equals(entry.version());
-        if (!isRegistered && !puller.queue.isNeeded(entry)) {
+        if (!isRegistered && !context.isNeeded().test(entry)) {
             end(Verdict.GONE, "the manifest no longer has this version");
             return;
         }
         try {
-            LocalFiles.Presence presence = puller.files.look(entry);
+            LocalFiles.Presence presence = context.files().look(entry);
             if (presence == LocalFiles.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
             } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.skipsPath) {
@@ -112,7 +130,7 @@ final class PullAttempt {
     /** Opens the partial file, and hashes the whole chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
     void openPartial() throws InterruptedException {
         try {
-            partial = puller.files.receive(entry);
+            partial = context.files().receive(entry);
             PrefixDigests known = partial.digests();
             if (known == null) {
                 resume();
@@ -139,7 +157,7 @@ final class PullAttempt {
             return;
         }
         if (isWhole()) {
-            puller.counters.resumed(size);
+            context.counters().resumed(size);
             endWhole(hasher().digests());
         } else {
             startFromZero(); // the file has its full size but the wrong content, so no prefix can be trusted
@@ -147,7 +165,7 @@ final class PullAttempt {
     }
 
     private void hash(long length) throws StorageException, InterruptedException {
-        long begun = puller.scheduler.nanoTime();
+        long begun = context.scheduler().nanoTime();
         ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, length));
         while (hasher().position() < length) {
             if (Thread.interrupted()) {
@@ -164,7 +182,7 @@ final class PullAttempt {
             }
             hasher().update(buffer.flip());
         }
-        puller.counters.time(begun, (timings, took) -> timings.verified(length, took));
+        context.counters().time(begun, (timings, took) -> timings.verified(length, took));
     }
 
     private boolean isWhole() {
@@ -188,7 +206,7 @@ final class PullAttempt {
         } else if (e.kind() == StorageException.Kind.BUSY) {
             end(Verdict.RETRY_SOON, String.valueOf(e.getMessage()));
         } else {
-            puller.counters.storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
+            context.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
             end(Verdict.RETRY, "storage failure");
         }
     }
@@ -207,7 +225,7 @@ final class PullAttempt {
      *
      * @param open the attempts at one large file or at several small ones
      */
-    static void askNextPeer(Puller puller, Deque<PullAttempt> open) throws InterruptedException {
+    static void askNextPeer(Context context, Deque<PullAttempt> open) throws InterruptedException {
         NodeId peer = open.getFirst().peer();
         List<PullAttempt> asking = new ArrayList<>();
         for (PullAttempt attempt : open) {
@@ -223,21 +241,22 @@ final class PullAttempt {
             }
         }
         if (peer != null && !asking.isEmpty()) {
-            fetch(puller, peer, asking);
+            fetch(context, peer, asking);
         }
     }
 
-    private static void fetch(Puller puller, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
+    private static void fetch(Context context, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
         List<FetchItem> items = new ArrayList<>(attempts.size());
         for (PullAttempt attempt : attempts) {
-            PartialFile metered = new MeteredFile(attempt.partial(), bytes -> puller.counters.bytesFrom(peer, bytes));
+            PartialFile metered = new MeteredFile(
+                    attempt.partial(), bytes -> context.counters().bytesFrom(peer, bytes));
             items.add(new FetchItem(attempt.entry, metered, attempt.hasher(), () -> attempt.pull.cancelled));
         }
         long[] offsets = items.stream().mapToLong(FetchItem::offset).toArray();
-        long begun = puller.scheduler.nanoTime();
-        List<FetchOutcome> outcomes = puller.peers.fetcher().fetch(peer, items);
+        long begun = context.scheduler().nanoTime();
+        List<FetchOutcome> outcomes = context.fetcher().fetch(peer, items);
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
-        puller.counters.time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
+        context.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
         for (int i = 0; i < attempts.size(); i++) {
             attempts.get(i).answered(peer, offsets[i], outcomes.get(i));
         }
@@ -246,7 +265,7 @@ final class PullAttempt {
     private void answered(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
         if (outcome.receivedBytes() > 0) {
             pull.fromPeer = true;
-            puller.counters.resumed(offset);
+            context.counters().resumed(offset);
         }
         if (outcome instanceof FetchOutcome.NotStored failure) {
             diskFailed(failure.reason());
@@ -262,7 +281,7 @@ final class PullAttempt {
                 default -> refused(peer, why.kind());
             }
         } else if (isWhole()) {
-            puller.counters.fileFrom(peer);
+            context.counters().fileFrom(peer);
             endWhole(hasher().digests());
         } else {
             mismatch(peer, "the checksum of the whole file is wrong");
@@ -270,7 +289,7 @@ final class PullAttempt {
     }
 
     private void refused(NodeId peer, FetchException.Kind kind) {
-        puller.counters.failureOf(peer, kind);
+        context.counters().failureOf(peer, kind);
         boolean isRepeated = refusals.put(peer, kind) == kind;
         if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
             // A peer may refuse to continue, but has no reason to refuse a start from zero.
@@ -289,12 +308,12 @@ final class PullAttempt {
     }
 
     private void mismatch(NodeId peer, String why) throws InterruptedException {
-        puller.counters.failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
-        puller.log.failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
+        context.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
+        context.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
         discardPartial();
         pull.sentBadBytes.add(peer);
         end(Verdict.RETRY, peer + " sent corrupt bytes");
-        puller.peers.fetcher().reportMismatch(peer, entry);
+        context.fetcher().reportMismatch(peer, entry);
     }
 
     // The end.
@@ -308,7 +327,7 @@ final class PullAttempt {
         } else if (!peers.isEmpty()) {
             end(Verdict.RETRY, "no peer sent the file (" + answers + ")");
         } else {
-            puller.counters.add(PullNumber.PEER_LOOKUP_FAILURE);
+            context.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
             end(
                     Verdict.RETRY_SOON,
                     "there is no peer to ask: no other member is known, or authentication with all of them failed");
@@ -357,8 +376,9 @@ final class PullAttempt {
                 partial.discard();
             }
         } catch (StorageException e) {
-            puller.log.failure(
-                    LOG, "cannot delete the partial file of {}; the next scan tries again", entry.version(), e);
+            context.log()
+                    .failure(
+                            LOG, "cannot delete the partial file of {}; the next scan tries again", entry.version(), e);
         } finally {
             closePartial();
         }

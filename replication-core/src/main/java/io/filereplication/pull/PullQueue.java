@@ -6,6 +6,7 @@ import io.filereplication.Lsn;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.Pull.State;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -33,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Small files and large files wait in separate lines. Each kind may use {@link PullerConfig#workers()} workers, and both together one
  * more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls of each kind wait for a worker, and
  * at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these limits are <em>deferred</em>: a later scan finds them
- * again. No pull starts while the {@link PublishQueue} is full.
+ * again. No pull starts while the {@link PublishLine} is full.
  *
  * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a disk or a peer. A
  * pull may end while it is in flight. The queue then ignores all reports about the pull.
@@ -66,8 +67,15 @@ final class PullQueue {
         }
     }
 
-    private final Puller puller;
     private final PullerConfig config;
+    private final Scheduler scheduler;
+    private final Backoff backoff;
+    private final Counters counters;
+    private final Readiness readiness;
+    private final PendingChanges changes;
+    private final Pins pins;
+    private final PublishLine publishable;
+    private final Wakeups wakeups;
 
     /** The pulls of each path, older versions first. A list is replaced, never changed. */
     private final Map<FilePath, List<Pull>> pulls = new LinkedHashMap<>();
@@ -82,9 +90,25 @@ final class PullQueue {
     private volatile boolean paused;
     private boolean closed;
 
-    PullQueue(Puller puller) {
-        this.puller = puller;
-        this.config = puller.config;
+    PullQueue(
+            PullerConfig config,
+            Scheduler scheduler,
+            Backoff backoff,
+            Counters counters,
+            Readiness readiness,
+            PendingChanges changes,
+            Pins pins,
+            PublishLine publishable,
+            Wakeups wakeups) {
+        this.config = config;
+        this.scheduler = scheduler;
+        this.backoff = backoff;
+        this.counters = counters;
+        this.readiness = readiness;
+        this.changes = changes;
+        this.pins = pins;
+        this.publishable = publishable;
+        this.wakeups = wakeups;
     }
 
     /** Returns true if the file is small. Several small files share a worker and a request to a peer. */
@@ -102,7 +126,7 @@ final class PullQueue {
 
     /** Returns true if an unfinished change or view needs this version, even if the manifest has a newer one. */
     boolean isNeeded(FileEntry entry) {
-        return puller.changes.awaits(entry) || puller.pins.has(entry);
+        return changes.awaits(entry) || pins.has(entry);
     }
 
     // Offer.
@@ -110,7 +134,7 @@ final class PullQueue {
     /** Adds a pull of {@code entry}, which replaces pulls of older versions. */
     Offer offer(FileEntry entry, Occasion occasion) {
         Offer offer = add(entry, occasion, false);
-        puller.worker.wake();
+        wakeups.wakeWorkers();
         return offer;
     }
 
@@ -118,7 +142,7 @@ final class PullQueue {
     Offer offerKept(FileEntry entry) {
         Offer offer = add(entry, Occasion.REGISTERED, true);
         if (offer == Offer.ADDED) {
-            puller.publishQueue.wake();
+            wakeups.wakePublisher();
         } else {
             foundKept(entry);
         }
@@ -149,7 +173,7 @@ final class PullQueue {
         }
         boolean fits = isKept || kind.depth() - (freesPlace ? 1 : 0) < config.queueSize();
         if (fits) {
-            Pull pull = new Pull(entry, occasion, puller.scheduler.nanoTime());
+            Pull pull = new Pull(entry, occasion, scheduler.nanoTime());
             pulls.put(
                     pull.path(),
                     others.isEmpty()
@@ -159,19 +183,19 @@ final class PullQueue {
                                     .toList());
             pull.foundByScan = foundByScan;
             if (occasion == Occasion.DOUBT) {
-                puller.readiness.update(pull);
+                readiness.update(pull);
                 enter(kind.toVerify, pull, --firstTurn);
             } else if (isKept) {
                 markMissing(pull);
-                puller.publishQueue.add(pull);
+                toPublish(pull);
             } else {
                 markMissing(pull);
                 enter(kind.toFetch, pull, ++lastTurn);
             }
-            puller.counters.add(PullNumber.ENQUEUED);
+            counters.add(PullNumber.ENQUEUED);
         } else if (!replaced.isEmpty()) {
-            puller.readiness.deferred(version, foundByScan);
-            puller.scan.requestSoon();
+            readiness.deferred(version, foundByScan);
+            wakeups.scanSoon();
         }
         for (Pull old : replaced) {
             // The old pulls end last. Otherwise readiness could see for a moment that nothing is missing.
@@ -196,9 +220,9 @@ final class PullQueue {
     private void markMissing(Pull pull) {
         if (!pull.missing) {
             pull.missing = true;
-            pull.missingSinceNanos = puller.scheduler.nanoTime();
+            pull.missingSinceNanos = scheduler.nanoTime();
         }
-        puller.readiness.update(pull);
+        readiness.update(pull);
     }
 
     /** The bytes of this file were here, but are gone or may be corrupt. */
@@ -210,9 +234,9 @@ final class PullQueue {
 
     /** Leaves a missing file to the next scan, because the queue is full. */
     void defer(FileEntry entry) {
-        puller.counters.add(PullNumber.DEFERRED);
-        puller.readiness.deferred(entry.contentLsn(), false);
-        puller.scan.requestSoon();
+        counters.add(PullNumber.DEFERRED);
+        readiness.deferred(entry.contentLsn(), false);
+        wakeups.scanSoon();
     }
 
     /** Returns true if a scan may add {@code entry}. */
@@ -246,7 +270,7 @@ final class PullQueue {
 
     /** The oldest pull among the kinds that may use one more worker; null if there is none. */
     synchronized @Nullable Pull next() {
-        if (closed || isStopped() || small.workers + large.workers > config.workers() || puller.publishQueue.isFull()) {
+        if (closed || isStopped() || small.workers + large.workers > config.workers() || publishable.isFull()) {
             return null;
         }
         return earlier(
@@ -271,7 +295,7 @@ final class PullQueue {
             for (int i = taken.size() - 1; i >= 0; i--) {
                 Pull pull = taken.get(i);
                 if (pull.state() == State.VERIFYING) {
-                    pull.queuedAtNanos = puller.scheduler.nanoTime();
+                    pull.queuedAtNanos = scheduler.nanoTime();
                 }
                 if (pull.become(State.QUEUED, reason)) {
                     markMissing(pull);
@@ -279,7 +303,7 @@ final class PullQueue {
                 }
             }
         }
-        puller.worker.wake();
+        wakeups.wakeWorkers();
     }
 
     // End.
@@ -291,11 +315,11 @@ final class PullQueue {
         }
         pull.cancelled = true;
         leave(pull);
-        puller.publishQueue.remove(pull);
+        publishable.remove(pull);
         pull.missing = false;
         pull.foundByScan = false;
         pull.blocked = false;
-        puller.readiness.update(pull);
+        readiness.update(pull);
         pulls.computeIfPresent(
                 pull.path(),
                 (path, all) -> all.size() == 1
@@ -308,7 +332,7 @@ final class PullQueue {
         if (pull.hasEnded()) {
             return false;
         }
-        puller.counters.add(PullNumber.SUPERSEDED);
+        counters.add(PullNumber.SUPERSEDED);
         end(pull, reason);
         return true;
     }
@@ -364,19 +388,35 @@ final class PullQueue {
             for (Pull pull : pullsOf(content.path())) {
                 if (pull.line != null && !isToVerify(pull) && pull.entry.hasContentOf(content)) {
                     leave(pull);
-                    puller.publishQueue.add(pull);
+                    toPublish(pull);
                     isNeeded = true;
                 }
             }
         }
         if (isNeeded) {
-            puller.publishQueue.wake();
+            wakeups.wakePublisher();
         }
     }
 
+    /** Passes on the pull of a kept file. Wake the publisher afterwards, once for all files of a batch. */
+    void toPublish(Pull pull) {
+        if (!leaveToChange(pull)) {
+            publishable.add(pull);
+        }
+    }
+
+    /** Returns true if an unfinished change will publish the file. */
+    boolean leaveToChange(Pull pull) {
+        boolean isAwaited = changes.awaits(pull.entry) && awaitChange(pull);
+        if (isAwaited) {
+            boolean unused = changes.arrived(pull.entry);
+        }
+        return isAwaited;
+    }
+
     /** Lets a kept file wait until {@link #changeEnded}. Returns false if no change needs the file any more. */
-    synchronized boolean awaitChange(Pull pull) {
-        return puller.changes.awaits(pull.entry) && pull.become(State.AWAITS_CHANGE, "its change has other files");
+    private synchronized boolean awaitChange(Pull pull) {
+        return changes.awaits(pull.entry) && pull.become(State.AWAITS_CHANGE, "its change has other files");
     }
 
     /**
@@ -392,12 +432,12 @@ final class PullQueue {
                     if (!isNewest && !isNeeded(pull.entry)) {
                         supersede(pull, "no change needs it any more");
                     } else if (pull.state() == State.AWAITS_CHANGE) {
-                        puller.publishQueue.add(pull);
+                        toPublish(pull);
                     }
                 }
             }
         }
-        puller.publishQueue.wake();
+        wakeups.wakePublisher();
     }
 
     // Files of unknown content.
@@ -446,11 +486,11 @@ final class PullQueue {
             return;
         }
         if (late == 0) {
-            puller.counters.add(PullNumber.FAILED);
+            counters.add(PullNumber.FAILED);
         }
         // A kept file costs little to retry, and an operator who has removed the obstacle waits for it.
         Duration longest = pull.blocked ? config.maxBackoff() : config.maxFailedBackoff();
-        awaitRetry(pull, puller.backoff.pause(config.maxBackoff(), longest, late), reason);
+        awaitRetry(pull, backoff.pause(config.maxBackoff(), longest, late), reason);
     }
 
     /** Retries soon. This does not count as an attempt. */
@@ -471,7 +511,7 @@ final class PullQueue {
     }
 
     private Duration shortPause(int step) {
-        return puller.backoff.pause(config.initialBackoff(), config.maxBackoff(), step);
+        return backoff.pause(config.initialBackoff(), config.maxBackoff(), step);
     }
 
     /** Schedules the next try. Defers the file if too many pulls wait already. */
@@ -480,17 +520,17 @@ final class PullQueue {
             return;
         }
         if (toRetry.size() >= config.waitingSize()) {
-            puller.counters.add(PullNumber.DEFERRED);
-            puller.readiness.deferred(pull.entry.contentLsn(), pull.foundByScan);
-            puller.scan.requestLater();
+            counters.add(PullNumber.DEFERRED);
+            readiness.deferred(pull.entry.contentLsn(), pull.foundByScan);
+            wakeups.scanLater();
             end(pull, "too many pulls wait: the next scan finds the file");
             return;
         }
         pull.become(State.AWAITS_RETRY, reason);
         enter(toRetry, pull, ++lastTurn);
         pull.lastReason = reason;
-        pull.dueNanos = puller.scheduler.nanoTime() + pause.toNanos();
-        pull.timer = puller.scheduler.schedule(pause, () -> retryNow(pull));
+        pull.dueNanos = scheduler.nanoTime() + pause.toNanos();
+        pull.timer = scheduler.schedule(pause, () -> retryNow(pull));
     }
 
     /** Ends the pause of a pull that waits for a retry. */
@@ -500,7 +540,7 @@ final class PullQueue {
                 queueAgain(pull, "its pause is over");
             }
         }
-        puller.worker.wake();
+        wakeups.wakeWorkers();
     }
 
     /** Ends all pauses and makes the next ones short again, because the peers or the disk space may have changed. */
@@ -515,7 +555,7 @@ final class PullQueue {
                 }
             }
         }
-        puller.worker.wake();
+        wakeups.wakeWorkers();
     }
 
     /** The number of pulls that wait for a retry. */
@@ -532,7 +572,7 @@ final class PullQueue {
     synchronized void setUnavailable(Pull pull, boolean is) {
         if (!pull.hasEnded()) {
             pull.unavailable = is;
-            puller.readiness.update(pull);
+            readiness.update(pull);
         }
     }
 
@@ -543,7 +583,7 @@ final class PullQueue {
     synchronized void blocked(Pull pull) {
         if (!pull.hasEnded()) {
             pull.blocked = !pull.withoutRoom && pull.attempts >= config.attempts();
-            puller.readiness.update(pull);
+            readiness.update(pull);
         }
     }
 
@@ -560,7 +600,7 @@ final class PullQueue {
     // Lines.
 
     private void queueAgain(Pull pull, String reason) {
-        pull.queuedAtNanos = puller.scheduler.nanoTime();
+        pull.queuedAtNanos = scheduler.nanoTime();
         pull.become(State.QUEUED, reason);
         enter(kindOf(pull.entry).toFetch, pull, ++lastTurn);
     }
@@ -598,7 +638,7 @@ final class PullQueue {
         synchronized (this) {
             begun = true;
         }
-        puller.worker.wake();
+        wakeups.wakeWorkers();
     }
 
     /** Pauses or resumes. Returns false if that changes nothing. */
@@ -615,7 +655,7 @@ final class PullQueue {
 
     /** Returns true if no file is being fetched or published. */
     synchronized boolean isAtRest() {
-        return small.workers + large.workers == 0 && puller.publishQueue.isEmpty();
+        return small.workers + large.workers == 0 && publishable.isEmpty();
     }
 
     /** Cancels all pulls and their timers, but ends no pull. Idempotent. */
@@ -636,8 +676,8 @@ final class PullQueue {
 
     /** Adds the current numbers of the queue. */
     void addTo(Map<PullNumber, Long> numbers) {
-        long now = puller.scheduler.nanoTime();
-        long oldest = puller.readiness.oldestDeferredNanos(now);
+        long now = scheduler.nanoTime();
+        long oldest = readiness.oldestDeferredNanos(now);
         for (Pull pull : all()) {
             count(numbers, PullNumber.QUEUE_DEPTH, pull.state() == State.QUEUED);
             count(numbers, PullNumber.IN_FLIGHT, pull.state().isInFlight());
@@ -655,7 +695,7 @@ final class PullQueue {
             }
         }
         numbers.put(PullNumber.OLDEST_MISSING_AGE_MS, TimeUnit.NANOSECONDS.toMillis(oldest));
-        numbers.put(PullNumber.CATCH_UP_DEFERRED, puller.readiness.deferredCount());
+        numbers.put(PullNumber.CATCH_UP_DEFERRED, readiness.deferredCount());
         count(numbers, PullNumber.PAUSED, paused);
     }
 

@@ -3,8 +3,10 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullAttempt.Verdict;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -32,8 +34,18 @@ final class PullWorker {
 
     private static final long AS_FAST_AS_THE_DISK = 0;
 
-    private final Puller puller;
+    private final PullerConfig config;
+    private final LocalFiles files;
+    private final PullerPeers peers;
+    private final Scheduler scheduler;
+    private final NodeLog log;
+    private final ActiveThreads threads;
+    private final Counters counters;
     private final PullQueue queue;
+    private final Reconciler reconciler;
+    private final PublishQueue publishQueue;
+    private final PullAttempt.Context attemptContext;
+    private final Wakeups wakeups;
     /** True if a worker was started but has not asked for work yet. One at a time is enough: a worker that takes pulls starts the next. */
     private final AtomicBoolean isComing = new AtomicBoolean();
 
@@ -46,17 +58,39 @@ final class PullWorker {
     private Set<NodeId> checkedMembers = Set.of();
     private long checkedChanges;
 
-    PullWorker(Puller puller) {
-        this.puller = puller;
-        this.queue = puller.queue;
-        this.verifying = new SerialTask(puller, this::verifyOne);
-        this.checkingMembers = new SerialTask(puller, this::checkMembers);
+    PullWorker(
+            PullerConfig config,
+            LocalFiles files,
+            PullerPeers peers,
+            Scheduler scheduler,
+            NodeLog log,
+            ActiveThreads threads,
+            Counters counters,
+            PullQueue queue,
+            Reconciler reconciler,
+            PublishQueue publishQueue,
+            PullAttempt.Context attemptContext,
+            Wakeups wakeups) {
+        this.config = config;
+        this.files = files;
+        this.peers = peers;
+        this.scheduler = scheduler;
+        this.log = log;
+        this.threads = threads;
+        this.counters = counters;
+        this.queue = queue;
+        this.reconciler = reconciler;
+        this.publishQueue = publishQueue;
+        this.attemptContext = attemptContext;
+        this.wakeups = wakeups;
+        this.verifying = new SerialTask(scheduler, threads, this::verifyOne);
+        this.checkingMembers = new SerialTask(scheduler, threads, this::checkMembers);
     }
 
     /** Starts a worker if there is work for one more. */
     void wake() {
         if (!isComing.get() && queue.next() != null && isComing.compareAndSet(false, true)) {
-            puller.scheduler.executeSoon(() -> puller.threads.run(this::work));
+            scheduler.executeSoon(() -> threads.run(this::work));
         }
     }
 
@@ -68,7 +102,7 @@ final class PullWorker {
         }
         try {
             wake(); // there may be more than this worker has taken
-            puller.scan.roomMade();
+            wakeups.resumeScan();
             long changesBefore = memberChanges.get();
             Deque<PullAttempt> attempts = attemptsAtOnePeer(pulls);
             boolean hasNoPeer = attempts.getFirst().peer() == null;
@@ -89,11 +123,11 @@ final class PullWorker {
         Deque<PullAttempt> attempts = new ArrayDeque<>(pulls.size());
         List<Pull> others = new ArrayList<>();
         for (Pull pull : pulls) {
-            PullAttempt attempt = new PullAttempt(puller, pull, candidates(pull.entry));
+            PullAttempt attempt = new PullAttempt(attemptContext, pull, candidates(pull.entry));
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.getFirst().peer())) {
                 attempts.add(attempt);
-                puller.counters.time(pull.queuedAtNanos, PullTimings::waitedInQueue);
+                counters.time(pull.queuedAtNanos, PullTimings::waitedInQueue);
             } else {
                 pull.startsAt = attempt.peer();
                 others.add(pull);
@@ -107,9 +141,9 @@ final class PullWorker {
 
     private List<NodeId> candidates(FileEntry entry) {
         try {
-            return List.copyOf(puller.peers.resolver().candidates(entry.originNodeId(), entry.path()));
+            return List.copyOf(peers.resolver().candidates(entry.originNodeId(), entry.path()));
         } catch (Throwable e) { // also null, and errors in the application's code
-            puller.log.error(LOG, "the peer resolver failed for {}", entry.version(), e);
+            log.error(LOG, "the peer resolver failed for {}", entry.version(), e);
             return List.of();
         }
     }
@@ -122,12 +156,12 @@ final class PullWorker {
             }
             concludeEnded(open, whole);
             while (!open.isEmpty()) {
-                PullAttempt.askNextPeer(puller, open);
+                PullAttempt.askNextPeer(attemptContext, open);
                 concludeEnded(open, whole);
                 keep(whole);
             }
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
+            log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
             breakOff(open, Verdict.RETRY, "an unexpected failure");
         } finally {
             breakOff(open, Verdict.STOPPED, "interrupted");
@@ -152,7 +186,7 @@ final class PullWorker {
                 try {
                     conclude(attempt, whole);
                 } catch (RuntimeException e) {
-                    puller.log.error(LOG, "a step after an attempt at {} failed", attempt.pull.entry.version(), e);
+                    log.error(LOG, "a step after an attempt at {} failed", attempt.pull.entry.version(), e);
                 }
             }
         }
@@ -167,13 +201,13 @@ final class PullWorker {
         switch (attempt.verdict()) {
             case WHOLE -> whole.add(attempt);
             case HERE -> {
-                puller.counters.add(PullNumber.SKIPPED_LOCAL);
+                counters.add(PullNumber.SKIPPED_LOCAL);
                 queue.end(pull, attempt.reason());
-                puller.arrived(pull.entry);
+                reconciler.arrived(pull.entry);
             }
             case GONE -> {
                 if (queue.supersede(pull, attempt.reason())) {
-                    puller.lookAgain(pull.path(), null);
+                    reconciler.lookAgain(pull.path(), null);
                 }
             }
             case VERIFY -> {
@@ -187,7 +221,7 @@ final class PullWorker {
             case RETRY_SOON -> {
                 attempt.closePartial();
                 queue.retrySoon(pull, attempt.reason());
-                if (puller.files.isKept(pull.entry)) {
+                if (files.isKept(pull.entry)) {
                     // EarlyFetch began before the file was registered, and has just finished.
                     queue.foundKept(pull.entry);
                 }
@@ -196,7 +230,7 @@ final class PullWorker {
                 attempt.closePartial();
                 queue.noRoom(pull, attempt.reason());
                 if (pull.uncounted > MAX_WITHOUT_ROOM) {
-                    puller.publishQueue.giveUpChangeOf(pull.entry);
+                    publishQueue.giveUpChangeOf(pull.entry);
                 }
             }
             case STOPPED -> stopped(attempt);
@@ -229,9 +263,9 @@ final class PullWorker {
         }
         List<Optional<StorageException>> failures = List.of();
         try {
-            failures = puller.files.keep(wanted.stream().map(PullAttempt::whole).toList());
+            failures = files.keep(wanted.stream().map(PullAttempt::whole).toList());
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "making files durable failed unexpectedly; will retry", e);
+            log.error(LOG, "making files durable failed unexpectedly; will retry", e);
         } finally {
             for (int i = 0; i < wanted.size(); i++) {
                 Pull pull = wanted.get(i).pull;
@@ -239,12 +273,12 @@ final class PullWorker {
                 if (i >= failures.size()) {
                     queue.retry(pull, "making the file durable failed unexpectedly");
                 } else if (failures.get(i).isPresent()) {
-                    puller.publishQueue.failed(pull, failures.get(i).get());
+                    publishQueue.failed(pull, failures.get(i).get());
                 } else {
-                    puller.publishQueue.add(pull);
+                    queue.toPublish(pull);
                 }
             }
-            puller.publishQueue.wake();
+            publishQueue.wake();
         }
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted while files were made durable");
@@ -264,26 +298,26 @@ final class PullWorker {
             return;
         }
         verifying.request();
-        puller.scan.roomMade();
+        wakeups.resumeScan();
         FileEntry entry = pull.entry;
         try {
-            long begun = puller.scheduler.nanoTime();
-            LocalFiles.Presence presence = puller.files.verify(entry, AS_FAST_AS_THE_DISK);
-            puller.counters.time(begun, (timings, took) -> timings.verified(entry.sizeBytes(), took));
+            long begun = scheduler.nanoTime();
+            LocalFiles.Presence presence = files.verify(entry, AS_FAST_AS_THE_DISK);
+            counters.time(begun, (timings, took) -> timings.verified(entry.sizeBytes(), took));
             if (presence == LocalFiles.Presence.HERE) {
                 queue.end(pull, "the file here is this version");
-                puller.arrived(entry);
+                reconciler.arrived(entry);
             } else {
                 doubt(entry);
                 pull.skipsPath = true;
                 queue.putBack(List.of(pull), "the file here has other content");
             }
         } catch (StorageException e) {
-            puller.counters.storageFailure(LOG, "cannot verify {}, so this node fetches it again", entry.version(), e);
+            counters.storageFailure(LOG, "cannot verify {}, so this node fetches it again", entry.version(), e);
             try {
                 doubt(entry);
             } catch (StorageException again) {
-                puller.counters.storageFailure(LOG, "cannot mark {} for verification", entry.version(), again);
+                counters.storageFailure(LOG, "cannot mark {} for verification", entry.version(), again);
             }
             queue.unreadable(pull);
         } finally {
@@ -295,8 +329,8 @@ final class PullWorker {
 
     /** Marks the journal's record as doubtful. Otherwise the next attempt would trust the record. */
     private void doubt(FileEntry entry) throws StorageException {
-        if (puller.files.isPublished(entry)) {
-            puller.files.doubt(entry.path(), entry.sha256());
+        if (files.isPublished(entry)) {
+            files.doubt(entry.path(), entry.sha256());
         }
     }
 
@@ -311,7 +345,7 @@ final class PullWorker {
     /** Looks for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
     private void checkMembersSoon() {
         if (queue.retries() > 0) {
-            checkingMembers.requestIn(puller.config.initialBackoff());
+            checkingMembers.requestIn(config.initialBackoff());
         }
     }
 
@@ -323,7 +357,7 @@ final class PullWorker {
             membersChanged();
         } else if (changes != checkedChanges) {
             checkedChanges = changes;
-            puller.counters.forgetAllBut(now);
+            counters.forgetAllBut(now);
             queue.retryAllNow();
         } else {
             checkMembersSoon();
@@ -335,16 +369,15 @@ final class PullWorker {
         Set<NodeId> members = pull.withoutFile.isEmpty() ? Set.of() : members();
         return !members.isEmpty()
                 && members.stream()
-                        .allMatch(member ->
-                                pull.withoutFile.contains(member) || member.equals(puller.config.selfNodeId()));
+                        .allMatch(member -> pull.withoutFile.contains(member) || member.equals(config.selfNodeId()));
     }
 
     /** The current members; empty if they are unknown. */
     private Set<NodeId> members() {
         try {
-            return puller.peers.membership().members();
+            return peers.membership().members();
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "cannot read the list of members", e);
+            log.error(LOG, "cannot read the list of members", e);
             return Set.of();
         }
     }

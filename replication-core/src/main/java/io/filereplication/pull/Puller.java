@@ -22,7 +22,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -48,65 +47,139 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         CLOSED
     }
 
-    // The surroundings.
-    final PullerConfig config;
-    final ManifestView manifest;
-    final LocalFiles files;
-    final PullerPeers peers;
-    final Scheduler scheduler;
-    final InstantSource wallClock;
-    final NodeLog log;
-    final ActiveThreads threads;
-    final Backoff backoff;
+    private final ManifestView manifest;
+    private final LocalFiles files;
+    private final Scheduler scheduler;
+    private final NodeLog log;
+    private final ActiveThreads threads;
 
-    // The parts that a file passes, in order. The parts call each other through these fields.
-    final PendingChanges changes;
+    // Each part uses only parts above it. It reaches those below it through Wakeups.
+    private final Selection selection;
+    private final Counters counters;
+    private final Announcements announcements;
+    private final LocalWaiters waiters;
+    private final Readiness readiness;
+    private final PendingChanges changes;
+    private final Pins pins = new Pins();
+    /** Tests inspect the queue. */
     final PullQueue queue;
-    final PullWorker worker;
-    final PublishQueue publishQueue;
 
-    // The other parts.
-    final Pins pins = new Pins();
-    final Announcements announcements;
-    final Readiness readiness;
-    final Counters counters;
-    final Removals removals;
-    final CatchUpScan scan;
+    private final Removals removals;
+    private final Reconciler reconciler;
+    private final PublishQueue publishQueue;
+    private final PullWorker worker;
+    private final CatchUpScan scan;
     private final Scrub scrub;
     private final EarlyFetch earlyFetch;
-    private final LocalWaiters waiters;
 
     private final CompletableFuture<Void> opened;
-    /** True once this process's writer session is open. Until then the manifest may be out of date. */
-    private volatile boolean hearsChanges;
-
     private Life life = Life.NEW;
 
     /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
     public Puller(PullerConfig config, ManifestView manifest, LocalFiles files, PullerPeers peers, PullerHost host) {
-        this.config = config;
         this.manifest = manifest;
         this.files = files;
-        this.peers = peers;
         scheduler = host.scheduler();
-        wallClock = host.wallClock();
         opened = host.opened();
         log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
         threads = new ActiveThreads(log + ": puller", scheduler);
-        backoff = new Backoff(host.random());
-        // The constructor of a part may read only the fields that are set above it.
-        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
-        queue = new PullQueue(this);
-        worker = new PullWorker(this);
-        publishQueue = new PublishQueue(this);
+        InstantSource wallClock = host.wallClock();
+        Backoff backoff = new Backoff(host.random());
+        Wakeups wakeups = new LaterParts();
+
+        selection = new Selection(config, log);
+        counters = new Counters(config, scheduler, log);
         announcements = new Announcements(host, files, log);
-        readiness = new Readiness(this);
-        counters = new Counters(this);
-        removals = new Removals(this);
-        scan = new CatchUpScan(this);
-        scrub = new Scrub(this);
-        earlyFetch = new EarlyFetch(this);
         waiters = new LocalWaiters(scheduler::executeSoon);
+        readiness = new Readiness(config, manifest, scheduler, threads, announcements);
+        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
+        PublishLine publishable = new PublishLine(config.queueSize());
+        queue = new PullQueue(config, scheduler, backoff, counters, readiness, changes, pins, publishable, wakeups);
+        removals = new Removals(files, scheduler, threads, counters, wakeups, this::removed);
+        reconciler = new Reconciler(
+                manifest, files, counters, selection, announcements, changes, queue, removals, waiters, wakeups);
+        publishQueue = new PublishQueue(
+                files,
+                scheduler,
+                log,
+                threads,
+                counters,
+                selection,
+                announcements,
+                readiness,
+                changes,
+                publishable,
+                queue,
+                removals,
+                reconciler,
+                wakeups);
+        PullAttempt.Context attemptContext =
+                new PullAttempt.Context(manifest, files, peers.fetcher(), queue::isNeeded, counters, scheduler, log);
+        worker = new PullWorker(
+                config,
+                files,
+                peers,
+                scheduler,
+                log,
+                threads,
+                counters,
+                queue,
+                reconciler,
+                publishQueue,
+                attemptContext,
+                wakeups);
+        scan = new CatchUpScan(
+                config,
+                manifest,
+                files,
+                scheduler,
+                wallClock,
+                log,
+                threads,
+                backoff,
+                counters,
+                selection,
+                readiness,
+                changes,
+                queue,
+                removals,
+                reconciler,
+                publishQueue);
+        scrub = new Scrub(
+                config, manifest, files, scheduler, wallClock, log, threads, backoff, counters, selection, queue,
+                removals);
+        earlyFetch = new EarlyFetch(config, files, scheduler, log, threads, selection, queue, attemptContext);
+    }
+
+    private void removed(PublishedFile file) {
+        reconciler.removed(file);
+    }
+
+    private final class LaterParts implements Wakeups {
+        @Override
+        public void wakeWorkers() {
+            worker.wake();
+        }
+
+        @Override
+        public void wakePublisher() {
+            publishQueue.wake();
+        }
+
+        @Override
+        public void resumeScan() {
+            scan.roomMade();
+        }
+
+        @Override
+        public void scanSoon() {
+            scan.requestSoon();
+        }
+
+        @Override
+        public void scanLater() {
+            scan.requestLater();
+        }
     }
 
     /**
@@ -157,7 +230,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (isStarted()) {
             // This comes before the first scan, so that each change is either heard or found by the scan.
             changes.compare();
-            hearsChanges = true;
+            reconciler.open();
             scan.opened();
         }
     }
@@ -166,10 +239,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        boolean isOneStep = hearsChanges && follow(puts, deletes);
+        boolean isOneStep = reconciler.isOpen() && follow(puts, deletes);
         for (FileEntry removed : deletes) {
             queue.deleted(removed.path(), at);
-            if (hearsChanges && !isOneStep) {
+            if (reconciler.isOpen() && !isOneStep) {
                 removals.add(removed.path());
             }
         }
@@ -219,61 +292,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * files that are registered then.
      */
     public void enqueue(FileEntry entry) {
-        if (!hearsChanges) {
-            return;
-        }
-        if (!wants(entry)) {
-            counters.add(PullNumber.SKIPPED_UNWANTED);
-            queue.deleted(entry.path(), entry.contentLsn());
-            scan.roomMade();
-            removals.add(entry.path());
-        } else if (files.isPublished(entry)) {
-            counters.add(isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
-            queue.foundHere(entry);
-            scan.roomMade();
-            waiters.arrived(entry);
-        } else {
-            offer(entry);
-        }
-    }
-
-    private void offer(FileEntry entry) {
-        PullQueue.Offer offer = files.isKept(entry) ? queue.offerKept(entry) : queue.offer(entry, Occasion.REGISTERED);
-        if (offer == PullQueue.Offer.DUPLICATE) {
-            counters.add(PullNumber.SKIPPED_DUPLICATE);
-        } else if (offer == PullQueue.Offer.FULL) {
-            queue.defer(entry);
-        }
-    }
-
-    /** The file is at its path: it was just published, or found there. */
-    void arrived(FileEntry entry) {
-        if (changes.arrived(entry)) {
-            publishQueue.wake();
-        }
-        waiters.arrived(entry);
-        lookAgain(entry.path(), entry);
-    }
-
-    /** The file has lost its path. */
-    void removed(PublishedFile file) {
-        announcements.removed(file.entry());
-        lookAgain(file.path(), null);
-    }
-
-    /**
-     * Checks the manifest again after a path has changed on disk. The manifest may have changed in between, and {@link #changed} then still
-     * saw the old file.
-     *
-     * @param here the file that the path has now; null if it has none
-     */
-    void lookAgain(FilePath path, @Nullable FileEntry here) {
-        FileEntry registered = manifest.get(path);
-        if (registered != null && (here == null || !registered.hasContentOf(here))) {
-            enqueue(registered);
-        } else if (registered == null && here != null && hearsChanges) {
-            removals.add(path);
-        }
+        reconciler.enqueue(entry);
     }
 
     /** Starts a new scan, which finds missing files and files to remove. */
@@ -298,17 +317,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** Returns true if this node should have the file: the filter wants it, or this node wrote it. */
     @Override
     public boolean wants(FileEntry entry) {
-        try {
-            // An own file may be the only copy, and its put completes when the file is published.
-            return isOwn(entry) || config.filter().wants(entry.path(), entry.attributes());
-        } catch (Throwable e) { // an error would end the apply thread, and the server with it
-            log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);
-            return true;
-        }
-    }
-
-    boolean isOwn(FileEntry entry) {
-        return entry.originNodeId().equals(config.selfNodeId());
+        return selection.wants(entry);
     }
 
     @Override
@@ -418,7 +427,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     public List<HoldAnswer> hold(NodeId asker, List<FileToHold> files) {
         // The present round is unknown until this process's writer session is open.
-        boolean mayHold = hearsChanges && manifest.isSettled() && !queue.isStopped();
+        boolean mayHold = reconciler.isOpen() && manifest.isSettled() && !queue.isStopped();
         return mayHold ? earlyFetch.hold(asker, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
     }
 
@@ -431,7 +440,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Returns true once this process's writer session is open. Until then the manifest may be older than the files, and nothing is pulled. */
     public boolean isPulling() {
-        return hearsChanges;
+        return reconciler.isOpen();
     }
 
     /**
@@ -464,7 +473,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** The current numbers. */
     public PullerStats stats() {
-        return counters.stats();
+        return counters.stats(numbers -> {
+            queue.addTo(numbers);
+            scan.addTo(numbers);
+        });
     }
 
     /** Up to {@code limit} versions that no member has, as every member has answered. */

@@ -2,6 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.Lsn;
 import io.filereplication.ManifestView;
+import io.filereplication.time.Scheduler;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.TreeSet;
@@ -18,8 +19,9 @@ import java.util.TreeSet;
 final class Readiness {
     private static final long NONE = Long.MAX_VALUE;
 
-    private final Puller puller;
+    private final PullerConfig config;
     private final ManifestView manifest;
+    private final Scheduler scheduler;
     private final SerialTask announcing;
 
     /** The versions of the pulls whose files are missing. */
@@ -70,10 +72,16 @@ final class Readiness {
         }
     }
 
-    Readiness(Puller puller) {
-        this.puller = puller;
-        this.manifest = puller.manifest;
-        this.announcing = new SerialTask(puller, () -> puller.announcements.readiness(ready));
+    Readiness(
+            PullerConfig config,
+            ManifestView manifest,
+            Scheduler scheduler,
+            ActiveThreads threads,
+            Announcements announcements) {
+        this.config = config;
+        this.manifest = manifest;
+        this.scheduler = scheduler;
+        this.announcing = new SerialTask(scheduler, threads, () -> announcements.readiness(ready));
     }
 
     boolean isReady() {
@@ -114,7 +122,7 @@ final class Readiness {
     /** Reads the facts of a pull again. The queue calls this under its lock, for the last time when the pull ends. */
     synchronized void update(Pull pull) {
         include(missing, pull.entry.contentLsn(), pull.missing);
-        include(awaited, pull, pull.foundByScan && (!pull.unavailable || puller.config.unavailableBlocksReadiness()));
+        include(awaited, pull, pull.foundByScan && (!pull.unavailable || config.unavailableBlocksReadiness()));
         include(blocked, pull, pull.blocked);
         evaluate();
     }
@@ -129,7 +137,7 @@ final class Readiness {
 
     /** {@code version} is missing, and the queue has no room for its pull. */
     synchronized void deferred(Lsn version, boolean foundByScan) {
-        sinceScan = sinceScan.plus(new Deferred(1, version.index(), puller.scheduler.nanoTime(), foundByScan));
+        sinceScan = sinceScan.plus(new Deferred(1, version.index(), scheduler.nanoTime(), foundByScan));
         evaluate();
     }
 

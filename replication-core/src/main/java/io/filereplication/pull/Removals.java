@@ -2,14 +2,17 @@ package io.filereplication.pull;
 
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -27,14 +30,28 @@ final class Removals {
     private static final int AT_A_TIME = 1_000;
     private static final Duration UNSETTLED_PAUSE = Duration.ofSeconds(1);
 
-    private final Puller puller;
+    private final LocalFiles files;
+    private final Scheduler scheduler;
+    private final Counters counters;
+    private final Wakeups wakeups;
+    private final Consumer<PublishedFile> onRemoved;
     private final SerialTask task;
     private final Set<FilePath> waiting = new LinkedHashSet<>();
     private boolean closed;
 
-    Removals(Puller puller) {
-        this.puller = puller;
-        this.task = new SerialTask(puller, this::removeSome);
+    Removals(
+            LocalFiles files,
+            Scheduler scheduler,
+            ActiveThreads threads,
+            Counters counters,
+            Wakeups wakeups,
+            Consumer<PublishedFile> onRemoved) {
+        this.files = files;
+        this.scheduler = scheduler;
+        this.counters = counters;
+        this.wakeups = wakeups;
+        this.onRemoved = onRemoved;
+        this.task = new SerialTask(scheduler, threads, this::removeSome);
     }
 
     /** Queues a path. Never blocks. */
@@ -50,7 +67,7 @@ final class Removals {
             }
         }
         if (isFull) {
-            puller.scan.requestLater();
+            wakeups.scanLater();
         } else {
             task.request();
         }
@@ -71,23 +88,23 @@ final class Removals {
             return;
         }
         try {
-            List<Removal> removals = puller.files.remove(paths);
+            List<Removal> removals = files.remove(paths);
             List<FilePath> postponed = new ArrayList<>();
             for (int i = 0; i < paths.size(); i++) {
                 PublishedFile file = removals.get(i).file();
                 if (file != null) {
                     LOG.debug("{} was removed", file);
-                    puller.removed(file);
+                    onRemoved.accept(file);
                 } else if (removals.get(i).isPostponed()) {
                     postponed.add(paths.get(i));
                 }
             }
             if (!postponed.isEmpty()) {
-                puller.scheduler.schedule(UNSETTLED_PAUSE, () -> postponed.forEach(this::add));
+                scheduler.schedule(UNSETTLED_PAUSE, () -> postponed.forEach(this::add));
             }
         } catch (StorageException e) {
-            puller.counters.storageFailure(LOG, "cannot remove files; the next scan tries again", e);
-            puller.scan.requestLater();
+            counters.storageFailure(LOG, "cannot remove files; the next scan tries again", e);
+            wakeups.scanLater();
         }
         task.request();
     }

@@ -3,10 +3,14 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
+import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -27,7 +31,17 @@ final class Scrub {
 
     private static final Duration SAVE_EVERY = Duration.ofMinutes(1);
 
-    private final Puller puller;
+    private final PullerConfig config;
+    private final ManifestView manifest;
+    private final LocalFiles files;
+    private final Scheduler scheduler;
+    private final InstantSource wallClock;
+    private final NodeLog log;
+    private final Backoff backoff;
+    private final Counters counters;
+    private final Selection selection;
+    private final PullQueue queue;
+    private final Removals removals;
     private final SerialTask task;
 
     // Used only by the serial task.
@@ -37,9 +51,31 @@ final class Scrub {
     private @Nullable FilePath cursor;
     private long savedNanos;
 
-    Scrub(Puller puller) {
-        this.puller = puller;
-        this.task = new SerialTask(puller, this::step);
+    Scrub(
+            PullerConfig config,
+            ManifestView manifest,
+            LocalFiles files,
+            Scheduler scheduler,
+            InstantSource wallClock,
+            NodeLog log,
+            ActiveThreads threads,
+            Backoff backoff,
+            Counters counters,
+            Selection selection,
+            PullQueue queue,
+            Removals removals) {
+        this.config = config;
+        this.manifest = manifest;
+        this.files = files;
+        this.scheduler = scheduler;
+        this.wallClock = wallClock;
+        this.log = log;
+        this.backoff = backoff;
+        this.counters = counters;
+        this.selection = selection;
+        this.queue = queue;
+        this.removals = removals;
+        this.task = new SerialTask(scheduler, threads, this::step);
     }
 
     void start() {
@@ -49,13 +85,13 @@ final class Scrub {
     /** Schedules the next scrub, or the rest of a scrub that a restart interrupted. */
     private void plan() {
         planned = true;
-        Duration interval = puller.config.scrubInterval();
-        Progress last = Progress.parse(puller.files.scrub());
+        Duration interval = config.scrubInterval();
+        Progress last = Progress.parse(files.scrub());
         if (last == null) {
             // This is stored as if a scrub had begun some time ago. Otherwise a process that never lives long enough
             // would never begin one.
-            Duration first = puller.backoff.jittered(interval.dividedBy(FIRST_WITHIN));
-            begunMillis = puller.wallClock.millis() - interval.minus(first).toMillis();
+            Duration first = backoff.jittered(interval.dividedBy(FIRST_WITHIN));
+            begunMillis = wallClock.millis() - interval.minus(first).toMillis();
             save();
             task.requestIn(first);
             return;
@@ -63,10 +99,10 @@ final class Scrub {
         begunMillis = last.begunMillis();
         cursor = last.cursor();
         running = !last.finished();
-        Duration soonest = puller.backoff.jittered(interval.dividedBy(RESUMED_WITHIN));
+        Duration soonest = backoff.jittered(interval.dividedBy(RESUMED_WITHIN));
         // If the clock was set back, the next scrub must still begin within the interval.
-        Duration passed = Duration.ofMillis(Math.max(0, puller.wallClock.millis() - begunMillis));
-        Duration left = puller.backoff.jittered(interval).minus(passed);
+        Duration passed = Duration.ofMillis(Math.max(0, wallClock.millis() - begunMillis));
+        Duration left = backoff.jittered(interval).minus(passed);
         task.requestIn(running || left.compareTo(soonest) < 0 ? soonest : left);
     }
 
@@ -78,37 +114,37 @@ final class Scrub {
                 plan();
             }
         } catch (RuntimeException e) {
-            puller.log.error(LOG, "a scrub failed unexpectedly; it will continue later", e);
-            task.requestIn(puller.backoff.jittered(puller.config.scrubInterval().dividedBy(RESUMED_WITHIN)));
+            log.error(LOG, "a scrub failed unexpectedly; it will continue later", e);
+            task.requestIn(backoff.jittered(config.scrubInterval().dividedBy(RESUMED_WITHIN)));
         }
     }
 
     private void scrubOne() throws InterruptedException {
         if (!running) {
             running = true;
-            begunMillis = puller.wallClock.millis();
+            begunMillis = wallClock.millis();
             cursor = null;
             save();
         }
-        List<PublishedFile> page = puller.files.page(cursor, 1);
+        List<PublishedFile> page = files.page(cursor, 1);
         if (page.isEmpty()) {
             running = false;
             save();
-            task.requestIn(puller.backoff.jittered(puller.config.scrubInterval()));
+            task.requestIn(backoff.jittered(config.scrubInterval()));
             return;
         }
         PublishedFile file = page.get(0);
         FilePath path = file.path();
-        FileEntry entry = puller.manifest.get(path);
+        FileEntry entry = manifest.get(path);
         if (entry != null && entry.hasContentOf(file.entry())) {
             try {
                 scrub(entry);
             } catch (StorageException e) {
-                puller.counters.storageFailure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
+                counters.storageFailure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
             }
         }
         cursor = path;
-        if (puller.scheduler.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
+        if (scheduler.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
             save();
         }
         task.request();
@@ -116,27 +152,27 @@ final class Scrub {
 
     /** Stores the progress. Files that were scrubbed after the last call are scrubbed again after a restart. */
     private void save() {
-        savedNanos = puller.scheduler.nanoTime();
+        savedNanos = scheduler.nanoTime();
         try {
-            puller.files.recordScrub(new Progress(begunMillis, !running, cursor).text());
+            files.recordScrub(new Progress(begunMillis, !running, cursor).text());
         } catch (StorageException e) {
-            puller.counters.storageFailure(LOG, "cannot save the progress of the scrub", e);
+            counters.storageFailure(LOG, "cannot save the progress of the scrub", e);
         }
     }
 
     private void scrub(FileEntry entry) throws StorageException, InterruptedException {
         if (!isWhole(entry)) {
-            boolean wanted = puller.wants(entry);
-            puller.log.failure(
+            boolean wanted = selection.wants(entry);
+            log.failure(
                     LOG,
                     "{} was changed, damaged or deleted on this disk: {}",
                     entry.version(),
                     wanted ? "this node fetches it again" : "this node's filter excludes the file, so it is removed");
-            puller.files.doubt(entry.path(), entry.sha256());
+            files.doubt(entry.path(), entry.sha256());
             if (!wanted) {
-                puller.removals.add(entry.path());
+                removals.add(entry.path());
             } else {
-                puller.queue.fetchAgain(entry);
+                queue.fetchAgain(entry);
             }
         }
     }
@@ -144,12 +180,12 @@ final class Scrub {
     /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */
     private boolean isWhole(FileEntry entry) throws StorageException, InterruptedException {
         try {
-            return puller.files.verify(entry, puller.config.scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
+            return files.verify(entry, config.scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
         } catch (StorageException e) {
             if (Thread.currentThread().isInterrupted()) {
                 throw e;
             }
-            puller.counters.storageFailure(LOG, "cannot read {}", entry.version(), e);
+            counters.storageFailure(LOG, "cannot read {}", entry.version(), e);
             return false;
         }
     }

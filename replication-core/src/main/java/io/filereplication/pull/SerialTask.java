@@ -23,9 +23,9 @@ final class SerialTask {
     private Scheduler.@Nullable Cancellable timer;
     private boolean closed;
 
-    SerialTask(Puller puller, ActiveThreads.Body body) {
-        this.scheduler = puller.scheduler;
-        this.threads = puller.threads;
+    SerialTask(Scheduler scheduler, ActiveThreads threads, ActiveThreads.Body body) {
+        this.scheduler = scheduler;
+        this.threads = threads;
         this.body = body;
     }
 

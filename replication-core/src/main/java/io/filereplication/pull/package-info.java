@@ -2,15 +2,16 @@
  * The puller brings each registered file to this node's disk and publishes it. It retries until that succeeds.
  *
  * <p><b>Place in the flow:</b> the puller listens to the manifest, asks {@code fetch} for bytes and gives them to {@code store}.
- * {@link io.filereplication.pull.Puller} is the entry point and has all parts. A file goes one way, as a {@code Pull}:
+ * {@link io.filereplication.pull.Puller} is the entry point. It creates the parts, and no part knows it. A file goes one way, as a {@code Pull}:
  *
  * <pre>
- *   Puller.enqueue -> PullQueue -> PullWorker -> PublishQueue
- *                     waits        fetches       publishes
+ *   Reconciler -> PullQueue -> PullWorker -> PublishQueue
+ *   queues        waits        fetches       publishes
  * </pre>
  *
  * <p>{@code PendingChanges} says which files appear together. {@code CatchUpScan} compares the manifest with the disk. {@code Removals} and
  * {@code Scrub} work in the background. {@code Readiness} says whether this node has caught up. {@code EarlyFetch} makes this node a holder.
+ * {@code PinnedFiles} fetches and keeps the versions of a view.
  *
  * <p><b>Threads:</b> the apply thread, the timer and callbacks only change memory and request work. All I/O runs in tasks of the
  * {@link io.filereplication.time.Scheduler}. Only {@code PullQueue} calls other parts under its lock. No lock is held across I/O or a

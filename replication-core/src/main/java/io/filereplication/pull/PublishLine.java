@@ -1,0 +1,62 @@
+package io.filereplication.pull;
+
+import io.filereplication.FilePath;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** The pulls whose files are kept and wait for no other file, oldest first. Thread-safe. Code under its lock calls no other part. */
+final class PublishLine {
+    private static final int AT_A_TIME = 1_000;
+
+    private final int capacity;
+    private final Set<Pull> waiting = new LinkedHashSet<>();
+    /** True from {@link #take} until {@link #takenAreDone}. */
+    private volatile boolean hasTaken;
+
+    PublishLine(int capacity) {
+        this.capacity = capacity;
+    }
+
+    /** Adds the pull, unless it has ended. A full line accepts it too. */
+    synchronized void add(Pull pull) {
+        if (pull.become(Pull.State.PUBLISHING, "its file is kept")) {
+            waiting.add(pull);
+        }
+    }
+
+    /** Forgets a pull that has ended. */
+    synchronized void remove(Pull pull) {
+        waiting.remove(pull);
+    }
+
+    synchronized boolean isFull() {
+        return waiting.size() >= capacity;
+    }
+
+    synchronized boolean isEmpty() {
+        return waiting.isEmpty() && !hasTaken;
+    }
+
+    /** Takes the files of the next switch, each with a different path. */
+    synchronized List<Pull> take() {
+        Map<FilePath, Pull> taken = new LinkedHashMap<>();
+        for (Iterator<Pull> each = waiting.iterator(); each.hasNext() && taken.size() < AT_A_TIME; ) {
+            Pull pull = each.next();
+            if (taken.putIfAbsent(pull.path(), pull) == null) {
+                each.remove();
+            }
+        }
+        hasTaken = !taken.isEmpty();
+        return new ArrayList<>(taken.values());
+    }
+
+    /** The taken pulls have ended or wait elsewhere. */
+    void takenAreDone() {
+        hasTaken = false;
+    }
+}

@@ -1,0 +1,34 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.log.NodeLog;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Decides which files this node should have. Thread-safe. Runs the application's filter, also on the apply thread. */
+final class Selection {
+    private static final Logger LOG = LoggerFactory.getLogger(Selection.class);
+
+    private final PullerConfig config;
+    private final NodeLog log;
+
+    Selection(PullerConfig config, NodeLog log) {
+        this.config = config;
+        this.log = log;
+    }
+
+    /** Returns true if the filter wants the file, or this node wrote it. */
+    boolean wants(FileEntry entry) {
+        try {
+            // An own file may be the only copy, and its put completes when the file is published.
+            return isOwn(entry) || config.filter().wants(entry.path(), entry.attributes());
+        } catch (Throwable e) { // an error would end the apply thread, and the server with it
+            log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);
+            return true;
+        }
+    }
+
+    boolean isOwn(FileEntry entry) {
+        return entry.originNodeId().equals(config.selfNodeId());
+    }
+}
