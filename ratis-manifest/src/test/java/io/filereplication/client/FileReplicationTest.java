@@ -714,9 +714,6 @@ final class FileReplicationTest {
         node = new OneNodesFiles(node.storage.kill(), new FakeLog(), ReplicationFilter.ALL);
         node.startPulling();
         FileEntry older = put(A, "older".getBytes(StandardCharsets.UTF_8)).join();
-        node.puller.close();
-        node = new OneNodesFiles(node.storage.kill(), node.log, ReplicationFilter.ALL);
-        node.startPulling();
         node.collect();
 
         assertThat(node.puller.problem().orElseThrow()).contains("may be newer: d/a.", "'restore --replace PATH'");
@@ -730,6 +727,25 @@ final class FileReplicationTest {
             assertThat(restored).isCompleted();
         }
         assertThat(node.published(A)).isEqualTo(BYTES);
+        assertThat(node.files.deleted(""))
+                .as("the older file is of the new history")
+                .isEmpty();
+    }
+
+    @Test
+    void aReplacedFileOfAFormerHistoryCanBeRestoredAfterARestart() throws Exception {
+        node.startPulling();
+        FileEntry former = put(A, BYTES).join();
+        node.puller.close();
+        node = new OneNodesFiles(node.storage.kill(), new FakeLog(), ReplicationFilter.ALL);
+        node.startPulling();
+        put(A, "older".getBytes(StandardCharsets.UTF_8)).join();
+        node.puller.close();
+        node = new OneNodesFiles(node.storage.kill(), node.log, ReplicationFilter.ALL);
+        node.startPulling();
+        node.collect();
+
+        assertThat(node.files.deleted("")).extracting(DeletedFile::entry).containsExactly(former);
     }
 
     @Test

@@ -29,6 +29,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.regex.Matcher;
@@ -79,6 +80,8 @@ public final class Store implements LocalFiles {
     private final Publisher publisher;
     private final Puts puts;
     private final long begunMillis;
+    /** Names of the files that this process has published during {@link #distrust}. Their bytes may be old, but their entries are not. */
+    private final Set<String> ofNewHistory = ConcurrentHashMap.newKeySet();
 
     private Store(StoreParts parts, int mostPuts) {
         this.parts = parts;
@@ -411,6 +414,7 @@ public final class Store implements LocalFiles {
                     FileEntry registered = manifest.get(file.entry().path());
                     return registered != null
                             && !registered.hasContentOf(file.entry())
+                            && !ofNewHistory.contains(Names.of(file.entry()))
                             && (since == null || wasHereAt(since, file));
                 })
                 .toList();
@@ -429,6 +433,7 @@ public final class Store implements LocalFiles {
         switching.lock();
         try {
             note(Map.of(Note.DISTRUST, "", Note.HISTORY, String.valueOf(manifest.history())));
+            ofNewHistory.clear();
         } finally {
             switching.unlock();
         }
@@ -482,12 +487,23 @@ public final class Store implements LocalFiles {
 
     @Override
     public Changed publish(List<FileEntry> files) {
-        return publisher.publish(files);
+        return noteHistory(files, publisher.publish(files));
     }
 
     @Override
     public Changed change(List<FileEntry> files, List<FilePath> removed, BooleanSupplier isDue) {
-        return publisher.change(files, removed, isDue);
+        return noteHistory(files, publisher.change(files, removed, isDue));
+    }
+
+    private Changed noteHistory(List<FileEntry> files, Changed changed) {
+        if (distrust() != null) {
+            for (int i = 0; i < files.size(); i++) {
+                if (changed.files().get(i).result() == Result.PUBLISHED) {
+                    ofNewHistory.add(Names.of(files.get(i)));
+                }
+            }
+        }
+        return changed;
     }
 
     @Override
