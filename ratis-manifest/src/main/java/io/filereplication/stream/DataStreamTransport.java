@@ -16,6 +16,7 @@ import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.util.TimeDuration;
@@ -34,6 +35,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class DataStreamTransport implements PeerTransport {
     private static final TimeDuration SILENCE = TimeDuration.valueOf(3, TimeUnit.SECONDS);
+    /**
+     * Ratis 3.3.0 reconnects in the background on event loops that all connections of the JVM share, and waits there for a connect on another
+     * loop. That can block these loops for ever. Without it, the next request reconnects, on the connection's own thread.
+     */
+    private static final String NO_RECONNECTS = "ExponentialBackoffRetry,1s,1s,0";
 
     private final String name;
     private final RaftGroupId group;
@@ -64,6 +70,7 @@ public final class DataStreamTransport implements PeerTransport {
         this.parameters = parameters;
         RaftConfigKeys.DataStream.setType(this.properties, SupportedDataStreamType.NETTY);
         RaftClientConfigKeys.DataStream.setRequestTimeout(this.properties, SILENCE);
+        NettyConfigKeys.DataStream.Client.setReconnectPolicy(this.properties, NO_RECONNECTS);
     }
 
     @Override

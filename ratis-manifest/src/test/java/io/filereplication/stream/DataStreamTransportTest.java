@@ -113,6 +113,28 @@ class DataStreamTransportTest {
                 .hasToString("127.0.0.1/127.0.0.1");
     }
 
+    /** Ratis would reconnect on an event loop that all connections share, and wait there for another such loop. */
+    @Test
+    void onlyARequestOpensAConnection() throws Exception {
+        NettyConfigKeys.DataStream.Client.setReconnectPolicy(properties, "ExponentialBackoffRetry,1ms,1ms,100");
+        // Like a load balancer in front of a stopped node, this accepts each connection and closes it.
+        ServerSocket balancer = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+        open.add(balancer);
+        peer = RaftPeer.newBuilder(peer)
+                .setDataStreamAddress("127.0.0.1:" + balancer.getLocalPort())
+                .build();
+
+        try (PeerTransport.Answer answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            try (Socket accepted = balancer.accept()) {
+                assertThat(accepted.getInputStream().read()).isNotNegative();
+            }
+            assertThatThrownBy(() -> answer.next(Duration.ofMinutes(1))).isInstanceOf(FetchException.class);
+        }
+
+        balancer.setSoTimeout(1);
+        assertThatThrownBy(balancer::accept).isInstanceOf(SocketTimeoutException.class);
+    }
+
     @Test
     void carriesManyAnswersOverOneConnectionAtOnce() throws Exception {
         CountDownLatch both = new CountDownLatch(2);
