@@ -91,9 +91,17 @@ class OperationsIT {
                 """, "same reports/small n1\n"));
         around.put(
                 "All nodes get a newer build", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
-        around.put(
-                "A node is to be taken out of service for a while",
-                List.of("", "for n in n1 n2 n4; do stop $n; done\n"));
+        around.put("A node is to be taken out of service for a while", List.of("", ""));
+        around.put("The quorum is lost for good", List.of("""
+                for n in n2 n4; do kill -9 $(cat $n/pid); wait $(cat $n/pid) || true; done
+                rm n2/raft/*/current/log_*
+                if fr member recover --force --dir n1; then exit 1; fi
+                """, """
+                fr put reports/small reports/recovered --dir n1 --copies 2
+                cmp reports/large n2/files/reports/large
+                for n in n1 n2; do stop $n; done
+                fr member recover --json --dir n2 > recovered
+                """));
         return around;
     }
 
@@ -124,6 +132,8 @@ class OperationsIT {
                     .doesNotContainPattern("\"auth_failure\":[1-9]");
             assertThat(Files.readString(cluster.resolve("refused"))).contains("n2 does not answer");
             assertThat(Files.readString(cluster.resolve("listed"))).doesNotContain("unseen");
+            assertThat(Files.readString(cluster.resolve("recovered")))
+                    .contains("\"members\":[\"n1\",\"n2\"]", "\"missing_files\":0", "\"recovered\":false");
             assertExported(Files.readString(cluster.resolve("metrics")));
         }
     }

@@ -140,6 +140,7 @@ public final class Main {
                 () -> new CommandLine(new MemberCommand())
                         .addSubcommand(new MemberCommand.Add(streams))
                         .addSubcommand(new MemberCommand.Remove(streams))
+                        .addSubcommand(new RecoverCommand(streams))
                         .addSubcommand(new MemberCommand.EnableFormat(streams)));
         commands.put(
                 "secret",

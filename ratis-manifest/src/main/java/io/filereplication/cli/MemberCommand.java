@@ -15,7 +15,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "member",
-        description = "Adds a member to the group, removes one, or ends an upgrade of all members.",
+        description =
+                "Adds a member to the group, removes one, recovers a group without a quorum, or ends an upgrade of all members.",
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 final class MemberCommand {

@@ -3,16 +3,10 @@ package io.filereplication.cli;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
-import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationNode;
 import java.net.InetSocketAddress;
-import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
@@ -36,150 +30,20 @@ final class NodeCommand implements Callable<Integer> {
     private final CountDownLatch told = new CountDownLatch(1);
 
     @Mixin
-    private final DirectoryOption directory = new DirectoryOption();
-
-    @Option(
-            names = "--config",
-            paramLabel = "FILE",
-            description = "The settings file; default: DIR/" + NodeProperties.FILE_NAME + ", if it exists.")
-    private @Nullable Path config;
-
-    @Option(
-            names = "--peer",
-            paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
-            description = "The addresses of a member. Repeat this for each member, this node included ("
-                    + NodeSettings.PEERS + ", with commas). A new group begins with these members.")
-    private List<String> peers = new ArrayList<>();
-
-    @Option(
-            names = "-D",
-            paramLabel = "KEY=VALUE",
-            description = "Any setting: node.*, file.replication.* or raft.*; can be repeated.")
-    private List<String> others = new ArrayList<>();
+    private final SettingsOptions options = new SettingsOptions();
 
     @Option(names = "--verbose", description = "Prints more of the log, and the stack trace of a failure.")
     @SuppressWarnings("UnusedVariable") // Main reads it from the arguments, before anything is parsed
     private boolean verbose;
 
-    /** The settings from the options below. */
-    private final Map<String, String> given = new LinkedHashMap<>();
-    /** Those of them that are paths. Relative ones start at the working directory. */
-    private final Map<String, String> givenPaths = new LinkedHashMap<>();
-
     NodeCommand(Streams streams) {
         this.streams = streams;
-    }
-
-    @Option(
-            names = "--id",
-            paramLabel = "ID",
-            description = "This node's id; default: the member in --peer with the name of this machine ("
-                    + NodeSettings.ID + ").")
-    void id(@Nullable String id) {
-        give(NodeSettings.ID, id);
-    }
-
-    @Option(
-            names = "--join",
-            arity = "0..1",
-            fallbackValue = "true",
-            description =
-                    "Joins the group if it exists already. If --peer names only this node, it waits for 'member add' ("
-                            + NodeSettings.JOIN + ").")
-    void join(@Nullable String join) {
-        give(NodeSettings.JOIN, join);
-    }
-
-    @Option(
-            names = "--listen",
-            paramLabel = "HOST[:RAFT_PORT:STREAM_PORT]",
-            description =
-                    "The address to listen at, if other members use another address, for example behind NAT or in a container; "
-                            + "default: the address in --peer (" + NodeSettings.LISTEN + ").")
-    void listen(@Nullable String listen) {
-        give(NodeSettings.LISTEN, listen);
-    }
-
-    @Option(
-            names = "--group",
-            paramLabel = "NAME",
-            description = "The group, a UUID or a name; default: " + NodeSettings.DEFAULT_GROUP + " ("
-                    + NodeSettings.GROUP + ").")
-    void group(@Nullable String group) {
-        give(NodeSettings.GROUP, group);
-    }
-
-    @Option(
-            names = "--cluster",
-            paramLabel = "NAME",
-            description = "Distinguishes clusters that share a secret (" + NodeSettings.CLUSTER + ").")
-    void cluster(@Nullable String cluster) {
-        give(NodeSettings.CLUSTER, cluster);
-    }
-
-    @Option(
-            names = "--files",
-            paramLabel = "DIR",
-            description = "The directory for the files; default: DIR/files (" + NodeSettings.FILES + ").")
-    void files(@Nullable String files) {
-        givePath(NodeSettings.FILES, files);
-    }
-
-    @Option(
-            names = "--raft",
-            paramLabel = "DIR",
-            description = "The directory for the Raft log; default: DIR/raft (" + NodeSettings.RAFT + ").")
-    void raft(@Nullable String raft) {
-        givePath(NodeSettings.RAFT, raft);
-    }
-
-    @Option(
-            names = "--secrets",
-            paramLabel = "FILE",
-            description = "The cluster's secrets, or '" + NodeSettings.ENVIRONMENT
-                    + "' for $FILEREPLICATION_SECRETS; default: DIR/secret (" + NodeSettings.SECRETS + ").")
-    void secrets(@Nullable String secrets) {
-        if (NodeSettings.ENVIRONMENT.equals(secrets)) {
-            give(NodeSettings.SECRETS, secrets);
-        } else {
-            givePath(NodeSettings.SECRETS, secrets);
-        }
-    }
-
-    @Option(
-            names = "--socket",
-            paramLabel = "FILE",
-            description = "The control socket; default: DIR/control.socket (" + NodeSettings.SOCKET + ").")
-    void socket(@Nullable String socket) {
-        givePath(NodeSettings.SOCKET, socket);
-    }
-
-    @Option(
-            names = "--http",
-            paramLabel = "HOST:PORT",
-            description = "The address for health, readiness and metrics, or '" + NodeSettings.OFF + "'; default: "
-                    + NodeSettings.DEFAULT_HTTP + " (" + NodeSettings.HTTP + ").")
-    void http(@Nullable String http) {
-        give(NodeSettings.HTTP, http);
-    }
-
-    /** Stores an option's value. The parser also calls this for missing options, with null. */
-    private void give(String key, @Nullable String value) {
-        if (value != null) {
-            given.put(key, value);
-        }
-    }
-
-    private void givePath(String key, @Nullable String path) {
-        if (path != null) {
-            givenPaths.put(key, path);
-        }
     }
 
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         Arguments.requireUtf8Locale();
-        NodeSettings settings = NodeSettings.of(directory.path, values());
+        NodeSettings settings = options.settings();
         Termination.listen(told::countDown);
         for (NodeSettings next = settings; next != null; next = run(next)) {
             settings = next;
@@ -199,7 +63,7 @@ final class NodeCommand implements Callable<Integer> {
                             + (address == null
                                     ? ""
                                     : ", HTTP at " + address.getAddress().getHostAddress() + ":" + address.getPort())
-                            + ", commands with --dir " + directory.path);
+                            + ", commands with --dir " + options.directory());
             streams.out().flush();
             while (!told.await(1, TimeUnit.SECONDS)) {
                 Optional<FileReplicationNode.Refusal> refusal = node.refusal();
@@ -222,25 +86,5 @@ final class NodeCommand implements Callable<Integer> {
             }
             return null;
         }
-    }
-
-    /** Returns the settings of the file, overridden by the options. */
-    private Map<String, String> values() throws CommandFailure {
-        Map<String, String> values = config != null
-                ? NodeProperties.read(config)
-                : NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME));
-        values.putAll(NodeProperties.of("-D", others));
-        if (!peers.isEmpty()) {
-            values.put(NodeSettings.PEERS, String.join(",", peers));
-        }
-        values.putAll(given);
-        Path here = Path.of("").toAbsolutePath();
-        for (Map.Entry<String, String> path : givenPaths.entrySet()) {
-            values.put(
-                    path.getKey(),
-                    SettingText.path(here, "--" + path.getKey().substring("node.".length()), path.getValue())
-                            .toString());
-        }
-        return values;
     }
 }

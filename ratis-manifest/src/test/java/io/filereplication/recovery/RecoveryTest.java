@@ -48,7 +48,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Recovers copies of the directories of one real group of three. */
 class RecoveryTest {
-    private static final Duration LIMIT = Duration.ofSeconds(120);
+    private static final Duration LIMIT = Duration.ofMinutes(2);
     private static final SizeInBytes MAX_ENTRY = SizeInBytes.valueOf("4MB");
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
     private static final GroupId ID = new GroupId(GROUP.getUuid());
