@@ -54,6 +54,24 @@ final class NodeCommand implements Callable<Integer> {
 
     /** Runs a node until it is told to stop. Then returns null. Returns other settings if the node must join with them. */
     private @Nullable NodeSettings run(NodeSettings settings) throws CommandFailure, InterruptedException {
+        Optional<FileReplicationNode.Refusal> refusal = serve(settings);
+        if (refusal.isEmpty()) {
+            return null;
+        }
+        boolean canJoin = refusal.get().canJoin();
+        NodeSettings next = settings.next(canJoin);
+        if (next == null) {
+            throw new CommandFailure(ExitCode.USAGE, refusal.get().sentence());
+        }
+        streams.out()
+                .println("The group exists already: " + settings.self().getId() + " joins it"
+                        + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
+        return next;
+    }
+
+    /** Runs a node until it is told to stop, or stays out of its group. The node is closed on return. */
+    private Optional<FileReplicationNode.Refusal> serve(NodeSettings settings)
+            throws CommandFailure, InterruptedException {
         try (RunningNode node = RunningNode.start(settings)) {
             InetSocketAddress address = node.http();
             streams.out()
@@ -68,23 +86,14 @@ final class NodeCommand implements Callable<Integer> {
             while (!told.await(1, TimeUnit.SECONDS)) {
                 Optional<FileReplicationNode.Refusal> refusal = node.refusal();
                 if (refusal.isPresent()) {
-                    boolean canJoin = refusal.get().canJoin();
-                    NodeSettings next = settings.next(canJoin);
-                    if (next == null) {
-                        throw new CommandFailure(ExitCode.USAGE, refusal.get().sentence());
-                    }
-                    streams.out()
-                            .println("The group exists already: "
-                                    + settings.self().getId() + " joins it"
-                                    + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
-                    return next;
+                    return refusal;
                 }
                 Optional<String> reason = node.needsRestart();
                 if (reason.isPresent()) {
                     throw new CommandFailure(ExitCode.FAILED, settings.self().getId() + " has ended: " + reason.get());
                 }
             }
-            return null;
+            return Optional.empty();
         }
     }
 }

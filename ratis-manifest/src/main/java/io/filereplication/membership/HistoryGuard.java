@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.membership.Participation.Rpc;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -31,7 +32,7 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Passes Raft's messages between members to the server only if {@link LogIdentity} has nothing against their sender. Ratis 3.3.0 has
+ * Passes Raft's messages between members to the server only if {@link Participation} accepts them. Ratis 3.3.0 has
  * no place for the sender's history in its messages.
  *
  * <p>Also refuses messages for another member. A node that lost its disk comes back at the same address under a new id. Ratis would take
@@ -43,10 +44,10 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     private static final Attributes.Key<Map<GroupMember, LogIdentity.Sender>> SENDERS =
             Attributes.Key.create("file-replication-senders");
 
-    private final Function<RaftGroupId, @Nullable LogIdentity> groups;
+    private final Function<RaftGroupId, @Nullable Participation> groups;
 
     /** {@code groups} returns null for a group without file replication, whose messages all pass. */
-    public HistoryGuard(Function<RaftGroupId, @Nullable LogIdentity> groups) {
+    public HistoryGuard(Function<RaftGroupId, @Nullable Participation> groups) {
         this.groups = groups;
     }
 
@@ -74,6 +75,8 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     /** The answers of one call. After a refusal, the server's own answers to earlier messages are dropped. */
     private static final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private boolean isRefused;
+        /** The group whose log the requests change. A stream of RPCs has one group. */
+        private volatile @Nullable Participation group;
 
         Answers(ServerCall<Q, R> call) {
             super(call);
@@ -92,6 +95,10 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public synchronized void sendMessage(R message) {
+            Participation changed = group;
+            if (changed != null) {
+                changed.logChanged();
+            }
             if (!isRefused) {
                 super.sendMessage(message);
             }
@@ -121,7 +128,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public void onMessage(Q message) {
-            CompletableFuture<Optional<String>> refusal = refusal(message, senders);
+            CompletableFuture<Optional<String>> refusal = refusal(message, senders, answers);
             if (earlier.isDone() && refusal.isDone()) {
                 pass(message, refusal.join());
             } else {
@@ -179,42 +186,43 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         }
     }
 
-    private CompletableFuture<Optional<String>> refusal(Object message, Map<GroupMember, LogIdentity.Sender> senders) {
+    private CompletableFuture<Optional<String>> refusal(
+            Object message, Map<GroupMember, LogIdentity.Sender> senders, Answers<?, ?> answers) {
         RaftRpcRequestProto request = request(message);
         RaftGroupId group = request == null
                 ? null
                 : RaftGroupId.valueOf(request.getRaftGroupId().getId());
-        LogIdentity histories = group == null ? null : groups.apply(group);
-        if (request == null || group == null || histories == null) {
+        Participation participation = group == null ? null : groups.apply(group);
+        if (request == null || group == null || participation == null) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
+        answers.group = participation;
+        NodeId self = participation.peers().self();
         NodeId from = NodeId.of(request.getRequestorId().toStringUtf8());
         String to = request.getReplyId().toStringUtf8();
-        if (!to.equals(histories.self().value())) {
+        if (!to.equals(self.value())) {
             return CompletableFuture.completedFuture(
-                    Optional.of(from + " sent this to " + to + ", but " + histories.self() + " has this address now"));
+                    Optional.of(from + " sent this to " + to + ", but " + self + " has this address now"));
         }
         LogIdentity.Sender sender =
                 senders.computeIfAbsent(new GroupMember(group, from), unused -> new LogIdentity.Sender());
-        CompletableFuture<Optional<String>> refusal =
-                histories.refusal(sender, from, address(message, request.getRequestorId()), isAdding(message));
-        if (message instanceof RequestVoteRequestProto vote && !vote.hasCandidateLastEntry() && histories.hasOwn()) {
-            // Such a candidate gets no vote. But Ratis would take a node that waits to be added for a removed one, and
-            // close it.
-            return refusal.thenApply(reason -> reason.or(() -> Optional.of(from + " has an empty log")));
-        }
-        return refusal;
+        return participation.rejection(
+                sender, new Rpc(type(message), from, address(message, request.getRequestorId()), term(message)));
     }
 
-    /** Returns true for entries and snapshots from a leader whose configuration does not have this node yet. */
-    private static boolean isAdding(Object message) {
-        if (message instanceof InstallSnapshotRequestProto snapshot) {
-            ByteString self = snapshot.getServerRequest().getReplyId();
-            return snapshot.hasLastRaftConfigurationLogEntryProto()
-                    && snapshot.getLastRaftConfigurationLogEntryProto().getConfigurationEntry().getPeersList().stream()
-                            .noneMatch(peer -> peer.getId().equals(self));
+    private static Rpc.Type type(Object message) {
+        if (message instanceof RequestVoteRequestProto vote) {
+            return vote.hasCandidateLastEntry() ? Rpc.Type.VOTE : Rpc.Type.EMPTY_VOTE;
         }
-        return message instanceof AppendEntriesRequestProto entries && entries.getInitializing();
+        return message instanceof StartLeaderElectionRequestProto ? Rpc.Type.START_ELECTION : Rpc.Type.REPLICATION;
+    }
+
+    /** Returns the term of a leader's RPC, and 0 for others. */
+    private static long term(Object message) {
+        if (message instanceof AppendEntriesRequestProto entries) {
+            return entries.getLeaderTerm();
+        }
+        return message instanceof InstallSnapshotRequestProto snapshot ? snapshot.getLeaderTerm() : 0;
     }
 
     private static @Nullable RaftRpcRequestProto request(Object message) {

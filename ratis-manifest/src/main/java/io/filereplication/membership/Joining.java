@@ -2,17 +2,23 @@ package io.filereplication.membership;
 
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinAnswer;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,35 +26,37 @@ import org.slf4j.LoggerFactory;
 /**
  * Asks the listed members, one after another, to add this node to their group, until it is a member. A member that works on the
  * request is asked again, and the others are not. A file in the Raft directory exists meanwhile, so a restart does not end the wait. A
- * member that was removed has no such file, and does not come back by itself.
+ * member that was removed joins again at its next start, and not while it runs.
  */
 public final class Joining {
     private static final Logger LOG = LoggerFactory.getLogger(Joining.class);
+    private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PAUSE = Duration.ofMillis(500);
 
     private final Path marker;
-    private final List<NodeId> listed;
+    private final Supplier<List<NodeId>> listed;
     private final Function<NodeId, CompletableFuture<JoinAnswer>> ask;
     private final BooleanSupplier isMember;
     private final Scheduler time;
     private final NodeLog log;
+    private final AtomicBoolean isStarted = new AtomicBoolean();
     private volatile Optional<String> problem = Optional.empty();
 
     /**
      * @param marker the file that exists while this node waits to be added
-     * @param listed the members that the settings list, without this node
+     * @param listed returns the other nodes that the settings or the configuration list
      * @param ask sends the request to one of them
      * @param isMember tells if the group has added this node
      */
     public Joining(
             Path marker,
-            List<NodeId> listed,
+            Supplier<List<NodeId>> listed,
             Function<NodeId, CompletableFuture<JoinAnswer>> ask,
             BooleanSupplier isMember,
             Scheduler time,
             NodeLog log) {
         this.marker = marker;
-        this.listed = List.copyOf(listed);
+        this.listed = listed;
         this.ask = ask;
         this.isMember = isMember;
         this.time = time;
@@ -60,12 +68,36 @@ public final class Joining {
         return isMember.getAsBoolean() ? Optional.empty() : problem;
     }
 
-    /** Call this when the node starts. {@code isNew} is true if its Raft log is empty. */
+    /** Call this when the node starts. {@code isNew} is true if it has neither a log nor initial members. */
     public void begin(boolean isNew) throws IOException {
-        if (isNew && !Files.exists(marker)) {
-            Files.createFile(marker);
+        if (isNew || Files.exists(marker)) {
+            join();
         }
-        if (Files.exists(marker)) {
+    }
+
+    /** Joins the group that has removed this node before it started. Never blocks. */
+    public void rejoin() {
+        if (!isStarted.get()) {
+            time.executeSoon(() -> {
+                try {
+                    join();
+                } catch (IOException e) {
+                    log.failure(LOG, "cannot join: {}", Reasons.of(e));
+                }
+            });
+        }
+    }
+
+    private void join() throws IOException {
+        if (listed.get().isEmpty() || isStarted.get()) {
+            return;
+        }
+        try (FileChannel file = FileChannel.open(marker, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+                FileChannel directory = FileChannel.open(marker.resolveSibling("."), StandardOpenOption.READ)) {
+            file.force(true);
+            directory.force(true);
+        }
+        if (isStarted.compareAndSet(false, true)) {
             ask(0);
         }
     }
@@ -75,18 +107,26 @@ public final class Joining {
             end();
             return;
         }
-        NodeId member = listed.get(number % listed.size());
-        var unused = ask.apply(member).handle((answer, failure) -> {
-            boolean isWorking = answer != null && answer.isWorking();
-            note(sentence(member, answer, failure), isWorking);
-            int next = isWorking ? number : number + 1;
-            time.schedule(PAUSE, () -> time.executeSoon(() -> ask(next)));
-            return null;
-        });
+        List<NodeId> members = listed.get();
+        if (members.isEmpty()) {
+            time.schedule(PAUSE, () -> time.executeSoon(() -> ask(0)));
+            return;
+        }
+        NodeId member = members.get(number % members.size());
+        var unused = ask.apply(member)
+                .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+                .handle((answer, failure) -> {
+                    boolean isWorking = answer != null && answer.isWorking();
+                    note(sentence(member, answer, failure), isWorking);
+                    int next = isWorking ? number : number + 1;
+                    time.schedule(PAUSE, () -> time.executeSoon(() -> ask(next)));
+                    return null;
+                });
     }
 
     private void end() {
         try {
+            problem = Optional.empty();
             Files.deleteIfExists(marker);
             log.info(LOG, "has joined the group");
         } catch (IOException e) {
@@ -96,7 +136,7 @@ public final class Joining {
 
     private static String sentence(NodeId member, @Nullable JoinAnswer answer, @Nullable Throwable failure) {
         if (answer == null) {
-            return member + " does not answer: " + failure;
+            return member + " does not answer: " + Reasons.of(failure);
         }
         return answer.state().isEmpty()
                 ? member + " has a build that adds no nodes by itself: run 'member add' there"

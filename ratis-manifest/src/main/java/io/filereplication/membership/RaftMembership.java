@@ -65,6 +65,20 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return peers(RaftPeerRole.FOLLOWER).stream().map(RaftMembership::id).collect(Collectors.toUnmodifiableSet());
     }
 
+    /** Returns true if the log's committed entries make {@code id} a member. */
+    public boolean isCommittedMember(RaftPeerId id) {
+        RaftServer running = server.get();
+        try {
+            RaftServer.Division division = running == null ? null : running.getDivision(group);
+            return division != null
+                    && division.getRaftConf().getPeer(id, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null
+                    && division.getRaftLog().getLastCommittedIndex()
+                            >= division.getRaftConf().getLogEntryIndex();
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     private static Set<NodeId> membersOf(RaftConfiguration configuration) {
         Set<NodeId> members = new TreeSet<>();
         configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> members.add(id(peer)));
@@ -138,7 +152,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
                         .build();
     }
 
-    private static NodeId id(RaftPeer peer) {
+    static NodeId id(RaftPeer peer) {
         return NodeId.of(peer.getId().toString());
     }
 

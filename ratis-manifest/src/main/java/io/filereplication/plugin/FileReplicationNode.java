@@ -7,7 +7,8 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
-import io.filereplication.membership.FirstStart;
+import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.Standing;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
@@ -66,7 +67,6 @@ public final class FileReplicationNode implements AutoCloseable {
     private final ReplicatedGroup replicated;
 
     private final RaftServer server;
-    private final Entrance entrance;
     /** Lock that is held while the node starts or closes. */
     private final Object transition = new Object();
 
@@ -84,8 +84,7 @@ public final class FileReplicationNode implements AutoCloseable {
             Collection<RaftPeer> addresses,
             RaftGroupId group,
             FileReplicationPlugin plugin,
-            RaftServer server,
-            Entrance entrance) {
+            RaftServer server) {
         this.self = self;
         this.listening = listening;
         this.addresses = addresses;
@@ -93,7 +92,6 @@ public final class FileReplicationNode implements AutoCloseable {
         this.plugin = plugin;
         this.replicated = plugin.group(group);
         this.server = server;
-        this.entrance = entrance;
     }
 
     public static Builder newBuilder() {
@@ -106,6 +104,8 @@ public final class FileReplicationNode implements AutoCloseable {
      * <p>The first start with a list of members asks the others first, after this method has returned. If one of them already has
      * the group without this node, then this node takes part in nothing, and {@link #refusal} says why. Members that do not answer
      * delay the decision by 30 s. If a member has the group with this node, but no leader, the decision waits for a leader.
+     *
+     * <p>A node whose Raft directory is older than it was does not vote until a leader has brought it up to date. Its status says so.
      *
      * @throws IllegalStateException after {@link #close()}, or after a failed start
      */
@@ -129,7 +129,7 @@ public final class FileReplicationNode implements AutoCloseable {
             server.getServerRpc().addRaftPeers(addresses);
             startServer();
             plugin.start(server);
-            entrance.begin(server);
+            replicated.parts().beginJoining();
             life = Life.STARTED;
             LOG.info(
                     "{}: replicates files; listens at {} for Raft and at {} for files",
@@ -165,13 +165,16 @@ public final class FileReplicationNode implements AutoCloseable {
      *
      * @param sentence the reason, with the way out
      * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again without members in its
-     *     group, and with {@link Builder#setJoining}. False: the node has lost its log, and needs a new id
+     *     group, and with {@link Builder#setJoining}. False: the node has lost its log or a part of it, and needs a new id and an empty Raft directory
      */
     public record Refusal(String sentence, boolean canJoin) {}
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        return entrance.refusal();
+        Standing standing = replicated.parts().participation().standing();
+        return standing.isRefused()
+                ? Optional.of(new Refusal(standing.reason(), standing.is(Standing.Kind.ABSENT)))
+                : Optional.empty();
     }
 
     /** Everything about the group of this node: files, readiness, statistics, pausing. */
@@ -317,7 +320,7 @@ public final class FileReplicationNode implements AutoCloseable {
         private int copies;
         private FileEvents events = FileEvents.NONE;
         private UnaryOperator<PeerResolver> resolver = UnaryOperator.identity();
-        private Duration patience = FirstStart.PATIENCE;
+        private Duration bootstrapTimeout = Enrollment.DEFAULT_TIMEOUT;
         private boolean joins;
 
         private Builder() {}
@@ -415,7 +418,7 @@ public final class FileReplicationNode implements AutoCloseable {
         /**
          * Lets this node join a group that exists already. If {@link #setGroup} has no members, the node asks those of {@link
          * #setAddresses} to add it, and they do so if it proves the secret. If {@link #setGroup} has members, they begin the group only
-         * after each of them has answered that it has no group yet. Default: an operator or a program adds the node.
+         * after each of them has answered that it has no group yet. A node that was removed joins again at its next start. Default: an operator or a program adds the node.
          */
         public Builder setJoining(boolean joining) {
             joins = joining;
@@ -423,8 +426,8 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /** Sets how long the first start waits for members that do not answer. */
-        Builder setPatience(Duration limit) {
-            patience = limit;
+        Builder setBootstrapTimeout(Duration limit) {
+            bootstrapTimeout = limit;
             return this;
         }
 
@@ -457,6 +460,7 @@ public final class FileReplicationNode implements AutoCloseable {
                     .setClusterName(clusterName)
                     .setProperties(settings)
                     .setParameters(own)
+                    .setEnrollment(new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining")))
                     .addGroup(GroupSettings.of(members.getGroupId(), storage)
                             .withFilter(filter)
                             .withCopies(copies)
@@ -480,9 +484,7 @@ public final class FileReplicationNode implements AutoCloseable {
                         .setStateMachineRegistry(plugin.registry())
                         .setOption(RaftStorage.StartupOption.RECOVER)
                         .build();
-                GroupParts parts = plugin.group(members.getGroupId()).parts();
-                Entrance entrance = new Entrance(parts, self, members, known, joins, patience, raft.resolve("joining"));
-                return new FileReplicationNode(self, listening, known, members.getGroupId(), plugin, server, entrance);
+                return new FileReplicationNode(self, listening, known, members.getGroupId(), plugin, server);
             } finally {
                 if (server == null) {
                     plugin.close();

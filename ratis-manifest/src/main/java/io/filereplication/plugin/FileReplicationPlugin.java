@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
@@ -154,7 +155,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @throws StorageException if the storage root cannot store files safely
      */
     public void addGroup(GroupSettings settings) throws StorageException {
-        groups.add(settings);
+        groups.add(settings, null);
     }
 
     /**
@@ -275,6 +276,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         private @Nullable Parameters parameters;
         private String clusterName = "";
         private boolean shipsSnapshots;
+        private @Nullable Enrollment enrollment;
 
         private Builder() {}
 
@@ -321,6 +323,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
          */
         public Builder setParameters(Parameters same) {
             parameters = Objects.requireNonNull(same, "parameters");
+            return this;
+        }
+
+        /** Lets the plugin decide how the node gets into its only group. */
+        Builder setEnrollment(Enrollment own) {
+            enrollment = own;
             return this;
         }
 
@@ -396,7 +404,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             boolean whole = false;
             try {
                 for (GroupSettings settings : groups) {
-                    opened.add(settings);
+                    opened.add(settings, enrollment);
                 }
                 RaftServerConfigKeys.DataStream.setServerApiResolver(installedIn, serving);
                 GrpcConfigKeys.Server.setServicesCustomizer(
@@ -424,7 +432,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 interceptors.add(shipping.gate());
             }
             interceptors.add(mismatch);
-            interceptors.add(new HistoryGuard(groups::histories));
+            interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }
 

@@ -19,15 +19,20 @@ import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.LogEntries;
-import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
-import io.filereplication.membership.FirstStart;
+import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.membership.Joining;
 import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.LogWitness;
+import io.filereplication.membership.MembershipReport;
+import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
+import io.filereplication.membership.Standing;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
@@ -36,9 +41,12 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.FileServer;
+import io.filereplication.status.JoinAnswer;
 import io.filereplication.status.LocalStatus;
+import io.filereplication.status.MemberTransport;
 import io.filereplication.status.Members;
 import io.filereplication.status.RaftHealth;
+import io.filereplication.status.StatusMessages;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
@@ -51,12 +59,10 @@ import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.upgrade.LeaderDuties;
 import io.filereplication.wire.Credentials;
 import java.io.IOException;
-import java.nio.file.FileStore;
-import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.InstantSource;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
@@ -64,9 +70,9 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -77,8 +83,6 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * All parts of one group on one node. They are created in the order of their dependencies and closed in reverse.
@@ -87,17 +91,11 @@ import org.slf4j.LoggerFactory;
  * it starts. The parts that need the server begin later, see {@link #serverStarted}.
  */
 final class GroupParts implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(GroupParts.class);
     /** One worker sends log entries. The others complete the writer's futures and close clients. None of them waits for room in the queue. */
     private static final int WRITER_WORKERS = 3;
 
     /** Workers that ask members to hold files. Up to three workers wait for the same member. */
     private static final int HOLD_WORKERS = 24;
-
-    private static final Duration DIVISION_CHECK = Duration.ofMillis(200);
-
-    private static final Duration RAFT_LOOK = Duration.ofSeconds(1);
-    private static final Duration DISK_LOOK = Duration.ofSeconds(10);
 
     private final SharedParts node;
     private final GroupSettings settings;
@@ -111,7 +109,17 @@ final class GroupParts implements AutoCloseable {
     private final @Nullable ManifestStateMachine stateMachine;
 
     private final RaftMembership members;
+    private final Participation participation;
     private final LogIdentity histories;
+    /** Null in an application's own server, like {@link #joinHandler}. */
+    private final @Nullable Enrollment enrollment;
+
+    private final @Nullable JoinHandler joinHandler;
+    /** Null unless this node may request to be added. */
+    private final @Nullable Joining joining;
+
+    private final MembershipReport report;
+    private final GroupMonitor monitor;
     private final NodeLog log;
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
@@ -127,16 +135,13 @@ final class GroupParts implements AutoCloseable {
     private final DataStreamServing serving;
     private final Runnable onRemoved;
     private final AtomicBoolean begun = new AtomicBoolean();
+    private volatile Supplier<Optional<String>> snapshotProblem = Optional::empty;
     private volatile SnapshotShipping.State shipping = SnapshotShipping.State.NOT_SHIPPED;
     private final ReplicatedGroup handle;
-    private volatile CompletableFuture<Optional<String>> firstStartRefusal =
-            CompletableFuture.completedFuture(Optional.empty());
-    private final List<Supplier<Optional<String>>> otherProblems = new CopyOnWriteArrayList<>();
-    /** Only {@link #lookAtRaft} uses this field. */
-    private volatile List<String> loggedProblems = List.of();
+    private final AtomicBoolean monitors = new AtomicBoolean();
+    private final AtomicBoolean writes = new AtomicBoolean();
 
     private volatile boolean networkUnprotected;
-    private volatile boolean isServed;
     private volatile boolean closed;
 
     /**
@@ -144,12 +149,17 @@ final class GroupParts implements AutoCloseable {
      *
      * @param onRemoved called on a thread of Ratis when the server has removed the group
      */
-    static GroupParts open(SharedParts node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
+    static GroupParts open(
+            SharedParts node,
+            GroupSettings settings,
+            @Nullable Enrollment enrollment,
+            DataStreamServing serving,
+            Runnable onRemoved)
             throws StorageException {
         Closer closer = new Closer(node.self() + "@" + settings.group());
         GroupParts opened = null;
         try {
-            opened = new GroupParts(closer, node, settings, serving, onRemoved);
+            opened = new GroupParts(closer, node, settings, enrollment, serving, onRemoved);
             return opened;
         } finally {
             if (opened == null) {
@@ -159,11 +169,17 @@ final class GroupParts implements AutoCloseable {
     }
 
     private GroupParts(
-            Closer closer, SharedParts node, GroupSettings settings, DataStreamServing serving, Runnable onRemoved)
+            Closer closer,
+            SharedParts node,
+            GroupSettings settings,
+            @Nullable Enrollment enrollment,
+            DataStreamServing serving,
+            Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
         this.node = node;
         this.settings = settings;
+        this.enrollment = enrollment;
         this.serving = serving;
         this.onRemoved = onRemoved;
         GroupId group = new GroupId(settings.group().getUuid());
@@ -176,7 +192,7 @@ final class GroupParts implements AutoCloseable {
 
         ApplicationThreads application = closer.add(new ApplicationThreads(name));
         pullScheduler = closer.add(new ThreadScheduler(name + "-pull", pull.threads()));
-        raft = new RaftHealth(settings.group(), server::get, pullScheduler);
+        raft = new RaftHealth(settings.group(), server::get, this::exclusion, pullScheduler);
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(group, new Observer()) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
@@ -205,8 +221,17 @@ final class GroupParts implements AutoCloseable {
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> closer.add(new GroupClient(
                 self, settings.group(), peers, node.properties(), node.parameters(), writerScheduler::executeSoon));
         log = NodeLog.of(self, group, writerScheduler);
-        histories = new LogIdentity(
-                self, this::history, members::allAndListed, clients::apply, writerScheduler, stateMachine == null);
+        LogWitness witness = closer.add(openWitness(local));
+        participation = closer.add(new Participation(
+                self,
+                new Participation.Host(
+                        this::division, manifest, this::isCurrent, this::standingChecked, pullScheduler, log),
+                enrollment,
+                witness,
+                members::allAndListed,
+                clients::apply,
+                stateMachine == null));
+        histories = participation.peers();
         GroupClient client = clients.apply(this::ofThisHistory);
         UUID process = new UUID(random.nextLong(), random.nextLong());
         writer = new Writer(
@@ -230,6 +255,8 @@ final class GroupParts implements AutoCloseable {
                         InstantSource.system(),
                         random)));
         manifest.addListener(puller);
+        // A leader confirms its entries to nobody, so only applying them reports their arrival.
+        manifest.addListener(participation);
         handle = new ReplicatedGroup(settings.group(), this, pullScheduler);
 
         fileServer = closer.add(new FileServer(
@@ -272,14 +299,26 @@ final class GroupParts implements AutoCloseable {
                 local,
                 pullScheduler);
         if (stateMachine != null) {
-            stateMachine.answerMembers(status::answer);
+            stateMachine.answerMembers(this::answer);
         }
+        joining = enrollment == null || !enrollment.joins() ? null : joining(enrollment);
+        joinHandler = enrollment == null ? null : joinHandler(closer.add(new ThreadScheduler(name + "-members", 1)));
+        report = new MembershipReport(participation, joining, members, manifest);
+        monitor = new GroupMonitor(
+                () -> raft.problem().isEmpty() && manifest.stopped() == null,
+                puller,
+                report,
+                status,
+                settings.storageRoot(),
+                pullScheduler,
+                log);
         // The download writes its own lines to the log.
         status.alsoReport(() -> Stream.concat(
-                        shipping.download().map(download -> "This node " + download).stream(),
-                        problemsOfMembers().stream())
+                        Stream.concat(
+                                shipping.download().map(download -> "This node " + download).stream(),
+                                snapshotProblem.get().stream()),
+                        report.problems().stream())
                 .toList());
-        status.isCurrentSinceStart(() -> writer.opened().isDone());
         statuses = new Members(
                 self, status::node, status::file, histories.transport(members::all), application.continuations());
         NodeLog dutiesLog = NodeLog.of(self, group, clientScheduler);
@@ -294,6 +333,50 @@ final class GroupParts implements AutoCloseable {
         duties = new LeaderDuties(
                 manifest, this::isLeader, members::members, upgrade, client::handOver, clientScheduler, dutiesLog);
         var unused = writer.replaced().thenRun(this::replaced);
+        // An entry in the session tells the other members that this log has reached the session's start.
+        unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), clientScheduler::executeSoon);
+    }
+
+    private LogWitness openWitness(LocalFiles local) throws StorageException {
+        LogWitness witness = new LogWitness(node.self(), settings.storageRoot(), local.journaled(), log);
+        for (Path raftDirectory : NodeChecks.raftDirectories(node.properties())) {
+            Path current =
+                    raftDirectory.resolve(settings.group().getUuid().toString()).resolve("current");
+            try {
+                witness.restoreTerm(current);
+            } catch (IOException e) {
+                throw new StorageException(
+                        StorageException.Kind.FAILED,
+                        "The Raft directory " + current + " cannot be used: " + Reasons.of(e),
+                        e);
+            }
+        }
+        return witness;
+    }
+
+    private Joining joining(Enrollment own) {
+        ByteString request = StatusMessages.requestToJoin(own.self());
+        MemberTransport known = histories.transport(members::allAndListed);
+        return new Joining(
+                own.joinMarker(),
+                () -> List.copyOf(known.others()),
+                member -> known.ask(member, request).thenApply(StatusMessages::decodeJoin),
+                // The configuration of a removed node may still contain it.
+                () -> isCurrent() && members.isCommittedMember(own.self().getId()),
+                pullScheduler,
+                log);
+    }
+
+    private JoinHandler joinHandler(ThreadScheduler worker) {
+        return new JoinHandler(new JoinedGroup(), worker, NodeLog.of(node.self(), group(), worker));
+    }
+
+    private boolean isCurrent() {
+        return writer.opened().isDone() && !writer.opened().isCompletedExceptionally();
+    }
+
+    private Optional<String> exclusion() {
+        return report.exclusion();
     }
 
     private boolean isLeader() {
@@ -320,36 +403,11 @@ final class GroupParts implements AutoCloseable {
                 : stateMachine.getServer().getNow(null);
     }
 
-    /** The history of the committed entries in this node's log, or null if there is none yet. */
-    private @Nullable UUID history() {
-        UUID known = manifest.history();
-        RaftServer.Division here = known == null ? division() : null;
-        return here == null
-                ? known
-                : LogHistory.upTo(here.getRaftLog().getLastCommittedIndex(), manifest, here.getRaftLog());
-    }
-
     /** The members without those that have another history. Their leader would write this node's entries into the wrong log. */
     private List<RaftPeer> ofThisHistory() {
         return members.all().stream()
                 .filter(peer -> !histories.isOther(NodeId.of(peer.getId().toString())))
                 .toList();
-    }
-
-    /** Reports members with another history, and listed nodes that the group lacks. Without the latter, files have fewer copies than the list promises. */
-    private List<String> problemsOfMembers() {
-        List<String> problems = new ArrayList<>(histories.problems());
-        otherProblems.forEach(problem -> problem.get().ifPresent(problems::add));
-        Set<NodeId> absent = members.listedButNeverMembers(
-                id -> manifest.session(id) != null || histories.isOther(id) || manifest.history() == null);
-        if (!absent.isEmpty()) {
-            int voters = members.voters().size();
-            problems.add("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
-                    + (voters == 1 ? " voter" : " voters")
-                    + " never had such a member, and keeps no files there. Start each with --join and an empty Raft directory,"
-                    + " then run 'member add', or take it off the list (node.peers)");
-        }
-        return problems;
     }
 
     /** Asks a member to hold files. A member with another history keeps them for another round, so its promise is worth nothing. */
@@ -358,6 +416,10 @@ final class GroupParts implements AutoCloseable {
             throw new FetchException(FetchException.Kind.UNREACHABLE, member + " belongs to another history");
         }
         return fetcher.hold(member, files);
+    }
+
+    Participation participation() {
+        return participation;
     }
 
     LogIdentity histories() {
@@ -417,7 +479,10 @@ final class GroupParts implements AutoCloseable {
 
     /** Answers a member's question; see {@link ReplicatedGroup#answer}. */
     Optional<ByteString> answer(ByteString question) {
-        return status.answer(question);
+        return status.answer(
+                question,
+                participation::describe,
+                peer -> joinHandler == null ? JoinAnswer.NONE : joinHandler.ask(peer));
     }
 
     RaftHealth raft() {
@@ -494,6 +559,11 @@ final class GroupParts implements AutoCloseable {
                 networkUnprotected);
     }
 
+    /** Also reports the problem of the snapshots' transfer that {@code problem} returns. It must not block. */
+    void alsoReport(Supplier<Optional<String>> problem) {
+        snapshotProblem = problem;
+    }
+
     /** Also reports how the snapshots of this group travel. */
     void shipsSnapshots(SnapshotShipping.State state) {
         shipping = state;
@@ -510,72 +580,47 @@ final class GroupParts implements AutoCloseable {
      */
     void serverStarted(RaftServer running, boolean isExposed) {
         networkUnprotected = isExposed;
-        server.set(running);
-        if (stateMachine == null) {
-            awaitDivision();
-        } else {
-            beginWhenServed();
+        if (server.getAndSet(running) == null) {
+            participation.start();
         }
     }
 
-    /** Polls until the server serves the group. Needed for an application's own state machine, because nothing reports its initialization. */
-    private void awaitDivision() {
-        RaftServer running = server.get();
-        try {
-            isServed = running != null
-                    && running.getDivision(settings.group()).getInfo().isAlive();
-        } catch (IOException | RuntimeException e) {
-            LOG.debug("{}: the server does not serve the group yet", this, e);
-            isServed = false;
-        }
-        if (isServed) {
-            beginWhenServed();
-        } else if (!closed) {
-            handle.time().schedule(DIVISION_CHECK, () -> handle.time().executeSoon(this::awaitDivision));
+    /** Requests to be added if this node is new and has no initial members, or has not finished that before. Call this after the server's start. */
+    void beginJoining() throws IOException {
+        if (joining != null && enrollment != null) {
+            boolean isNew = participation.isBootstrapping();
+            // A listed node with an empty log first finds out if the group exists. After a restart, a joining node may
+            // have a list again.
+            if (enrollment.group().getPeers().isEmpty() || !isNew) {
+                joining.begin(isNew);
+            }
         }
     }
 
-    /** Takes part in nothing until {@code first} has decided without a refusal. Call this before the server starts. */
-    void beginAfter(FirstStart first) {
-        CompletableFuture<Optional<String>> decision = first.decision();
-        firstStartRefusal = decision;
-        histories.openAfter(decision, first::isAbsent);
-        var unused = decision.thenRun(this::beginWhenServed);
-    }
-
-    /** Adds a source of problems for the status and the log. The source must not block. */
-    void alsoReport(Supplier<Optional<String>> problem) {
-        otherProblems.add(problem);
-    }
-
-    /** Answers nodes that ask to be added to {@code group}. Call this before the server starts. */
-    void admitTo(JoinHandler.Group group) {
-        ThreadScheduler worker = closer.add(new ThreadScheduler(node.self() + "-" + settings.group() + "-members", 1));
-        status.admitBy(new JoinHandler(group, worker, NodeLog.of(node.self(), group(), worker))::ask);
-    }
-
-    /** Checks that a node outside the group has the secret. Blocks. */
-    void prove(RaftPeer outsider) throws FetchException, InterruptedException {
-        members.expect(outsider);
-        fetcher.prove(NodeId.of(outsider.getId().toString()));
-    }
-
-    /** Begins pulling and serving when the server is known and has loaded the group's manifest. Never blocks. */
-    private void beginWhenServed() {
-        boolean isAdmitted =
-                firstStartRefusal.isDone() && firstStartRefusal.join().isEmpty();
-        if (isAdmitted && isServed && server.get() != null && begun.compareAndSet(false, true)) {
+    /** Starts or stops the parts that depend on this node's standing. Never blocks. */
+    private void standingChecked() {
+        if (server.get() == null || closed) {
+            return;
+        }
+        if (monitors.compareAndSet(false, true)) {
+            monitor.start();
+        }
+        if (participation.mayServe() && begun.compareAndSet(false, true)) {
             metrics.register();
-            writer.start();
             startPuller();
-            lookAtRaft();
-            pullScheduler.executeSoon(this::lookAtDisk);
             duties.begin();
-            histories.begin();
             serving.add(group(), fileServer);
             if (closed) {
                 serving.remove(group());
             }
+        }
+        if (participation.mayWrite() && writes.compareAndSet(false, true)) {
+            writer.start();
+        }
+        if (participation.standing().is(Standing.Kind.LOST)) {
+            serving.remove(group());
+        } else if (joining != null && participation.removedBy().isPresent() && !isCurrent()) {
+            joining.rejoin();
         }
     }
 
@@ -586,32 +631,6 @@ final class GroupParts implements AutoCloseable {
             if (!closed) { // otherwise another thread has closed the group, which is fine
                 throw e;
             }
-        }
-    }
-
-    /** Tells the puller every second if this node follows the log. A node that does not follow the log is not caught up. Never blocks. */
-    private void lookAtRaft() {
-        try {
-            puller.followsLog(raft.problem().isEmpty() && manifest.stopped() == null);
-            List<String> problems = problemsOfMembers();
-            if (!problems.equals(loggedProblems)) {
-                loggedProblems = problems;
-                problems.forEach(problem -> log.warn(LOG, "{}", problem));
-            }
-        } finally {
-            pullScheduler.schedule(RAFT_LOOK, this::lookAtRaft);
-        }
-    }
-
-    /** Reads the free space again and again, so that a status question needs no I/O. A disk that hangs occupies one worker. */
-    private void lookAtDisk() {
-        try {
-            FileStore disk = Files.getFileStore(settings.storageRoot());
-            status.space(disk.getUsableSpace(), disk.getTotalSpace());
-        } catch (IOException e) {
-            LOG.debug("{}: the free space is unknown", this, e);
-        } finally {
-            pullScheduler.schedule(DISK_LOOK, () -> pullScheduler.executeSoon(this::lookAtDisk));
         }
     }
 
@@ -633,14 +652,37 @@ final class GroupParts implements AutoCloseable {
         return metrics.member().toString();
     }
 
-    /** Passes events of the state machine to the parts. Called under Ratis's locks, so it must not block. */
-    private final class Observer implements StateMachineObserver {
+    /** This group, for nodes that request to be added. */
+    private final class JoinedGroup implements JoinHandler.Group {
         @Override
-        public void initialized(long appliedIndex) {
-            isServed = true;
-            beginWhenServed();
+        public List<RaftPeer> voters() {
+            return peers(RaftPeerRole.FOLLOWER);
         }
 
+        @Override
+        public void prove(RaftPeer outsider) throws IOException, InterruptedException {
+            try {
+                members.expect(outsider);
+                fetcher.prove(NodeId.of(outsider.getId().toString()));
+            } catch (FetchException e) {
+                throw new IOException(
+                        e.kind() == FetchException.Kind.AUTHENTICATION
+                                ? outsider.getId() + " has another secret (node.secrets), node.cluster or node.group: "
+                                        + e.getMessage()
+                                : e.getMessage(),
+                        e);
+            }
+        }
+
+        @Override
+        public List<RaftPeer> addInPlace(RaftPeer outsider, Duration timeout, Consumer<String> waiting)
+                throws IOException, InterruptedException {
+            return handle.changeMembers().whileWaiting(waiting).addInPlace(outsider, timeout);
+        }
+    }
+
+    /** Passes events of the state machine to the parts. Called under Ratis's locks, so it must not block. */
+    private final class Observer implements StateMachineObserver {
         @Override
         public void logFailed(Throwable cause) {
             raft.logFailed(cause);

@@ -1,7 +1,8 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
-import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.Participation;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.workaround.LeftOverGroup;
@@ -44,7 +45,7 @@ final class GroupTable {
     private final Map<RaftGroupId, GroupParts> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
     /** The server outlives the plugin, at least for a moment, and must go on refusing the messages that it refused before. */
-    private final Map<RaftGroupId, LogIdentity> lastHistories = new HashMap<>();
+    private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
     private @Nullable Running running;
     private @Nullable RaftServer known;
@@ -63,7 +64,7 @@ final class GroupTable {
      * @throws IllegalArgumentException if the group already exists, or its storage root overlaps with another directory
      * @throws IllegalStateException after {@link #close()}
      */
-    void add(GroupSettings settings) throws StorageException {
+    void add(GroupSettings settings, @Nullable Enrollment enrollment) throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
         for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties())) {
@@ -73,7 +74,7 @@ final class GroupTable {
         take(id, root, hasRaftDirectory(id));
         GroupParts opened = null;
         try {
-            opened = GroupParts.open(shared, settings, serving, () -> {
+            opened = GroupParts.open(shared, settings, enrollment, serving, () -> {
                 var unused = closeLater(id);
             });
         } finally {
@@ -148,10 +149,10 @@ final class GroupTable {
         return open.values().stream().map(GroupParts::metrics).toList();
     }
 
-    /** The histories of the group's members; null for another group. */
-    synchronized @Nullable LogIdentity histories(RaftGroupId id) {
+    /** Decides about the group's Raft RPCs; null for another group. */
+    synchronized @Nullable Participation participation(RaftGroupId id) {
         GroupParts group = find(id);
-        return group == null ? lastHistories.get(id) : group.histories();
+        return group == null ? outliving.get(id) : group.participation();
     }
 
     /**
@@ -268,8 +269,8 @@ final class GroupTable {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
-            open.forEach((id, group) -> lastHistories.put(id, group.histories()));
-            lastHistories.values().forEach(LogIdentity::stopAsking);
+            open.forEach((id, group) -> outliving.put(id, group.participation()));
+            outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());
         }

@@ -211,7 +211,7 @@ public final class ReplicatedGroup {
 
     /** How long ago the member last answered a question of this process, to within ten seconds. Empty if it never did. */
     public Optional<Duration> sinceAnswer(NodeId member) {
-        return parts.histories().sinceAnswer(member);
+        return parts.histories().sinceResponse(member);
     }
 
     /**

@@ -4,7 +4,6 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
-import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.pull.PullNumber;
@@ -22,18 +21,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
-import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -52,8 +47,6 @@ public final class LocalStatus {
     private volatile Space space = new Space(0, 0);
     private volatile boolean replaced;
     private volatile Supplier<List<String>> more = List::of;
-    private volatile BooleanSupplier isCurrentSinceStart = () -> true;
-    private volatile Function<RaftPeer, JoinAnswer> joins = unused -> JoinAnswer.NONE;
 
     private record Space(long freeBytes, long totalBytes) {}
 
@@ -95,27 +88,18 @@ public final class LocalStatus {
         more = problems;
     }
 
-    /** {@code condition} tells if the manifest has every change that was committed before this process started. */
-    public void isCurrentSinceStart(BooleanSupplier condition) {
-        isCurrentSinceStart = condition;
-    }
-
-    /** Passes requests of nodes that want to join to {@code admission}, which must not block. By default, they get no answer. */
-    public void admitBy(Function<RaftPeer, JoinAnswer> admission) {
-        joins = admission;
-    }
-
     /**
      * Answers a question of another member. Returns nothing if {@code question} is not such a question. The answer is empty if the
-     * question is of a newer build.
+     * question is of a newer build. {@code log} and {@code joins} respond to the requests about membership, and must not block.
      */
-    public Optional<ByteString> answer(ByteString question) {
+    public Optional<ByteString> answer(
+            ByteString question, Function<NodeId, MemberLog> log, Function<RaftPeer, JoinAnswer> joins) {
         return Optional.ofNullable(StatusMessages.parseQuestion(question))
                 .map(asked -> StatusMessages.answer(
                         asked,
                         this::node,
                         this::file,
-                        this::log,
+                        log,
                         joins,
                         paths -> Exclusions.reply(paths, hasFilter, this::excludes)));
     }
@@ -123,32 +107,6 @@ public final class LocalStatus {
     private boolean excludes(FilePath path) {
         FileEntry entry = manifest.get(path);
         return entry != null && !puller.wants(entry) && !files.isPublished(entry);
-    }
-
-    /** The answer to {@code asker}'s question about this node's log. */
-    MemberLog log(NodeId asker) {
-        RaftServer.Division division = division();
-        RaftLog log = division == null ? null : division.getRaftLog();
-        UUID history = log == null ? null : LogHistory.upTo(log.getLastCommittedIndex(), manifest, log);
-        UUID next = log == null || history != null ? null : LogHistory.upTo(log.getNextIndex() - 1, manifest, log);
-        boolean isUnknown = history == null && (log == null || manifest.stopped() != null);
-        // After a start, the manifest lacks the last entries for a while. Must be read before the session, which may be
-        // in these entries.
-        boolean isCurrentNow = isCurrentSinceStart.getAsBoolean();
-        boolean hasAsker = manifest.session(asker) != null;
-        boolean isCurrent = hasAsker || isCurrentNow;
-        return new MemberLog(
-                self,
-                log != null && (log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0),
-                isUnknown ? null : text(history),
-                text(next),
-                members(division).stream().map(NodeStatus.Member::id).collect(Collectors.toSet()),
-                division != null && division.getInfo().getLeaderId() != null && isCurrent,
-                hasAsker || !isCurrent);
-    }
-
-    private static String text(@Nullable UUID history) {
-        return history == null ? "" : history.toString();
     }
 
     public FileStatus file(FilePath path) {

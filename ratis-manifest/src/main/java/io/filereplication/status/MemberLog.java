@@ -1,6 +1,7 @@
 package io.filereplication.status;
 
 import io.filereplication.NodeId;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -16,6 +17,9 @@ import org.jspecify.annotations.Nullable;
  * @param hasLeader true if the member knows a leader
  * @param hasAsker true if the node that asks has written to this log. A member that does not know yet answers true, and that it knows
  *     no leader. Older builds answer false
+ * @param askerIndex an index that the log of the node that asks is known to have had, or -1
+ * @param abstains true if the member may have lost log entries, and must not get votes
+ * @param commits the first and the last committed entry of each recent term; none of older builds
  */
 public record MemberLog(
         NodeId id,
@@ -24,11 +28,42 @@ public record MemberLog(
         String nextHistory,
         Set<NodeId> members,
         boolean hasLeader,
-        boolean hasAsker) {
+        boolean hasAsker,
+        long askerIndex,
+        boolean abstains,
+        List<Commit> commits) {
+    /**
+     * A committed entry.
+     *
+     * @param fingerprint for the first entry of a term, a checksum of the term's first change or session; otherwise, or if unknown, 0
+     */
+    public record Commit(long term, long index, int fingerprint) {}
+
+    /** Maximum size of {@link #commits}. */
+    public static final int MAX_COMMITS = 64;
+
     public MemberLog {
         Objects.requireNonNull(id, "id");
         Objects.requireNonNull(nextHistory, "nextHistory");
         members = Set.copyOf(members);
+        commits = List.copyOf(commits);
+    }
+
+    /** A response with the fields that builds up to 0.2.0 have. */
+    public MemberLog(
+            NodeId id,
+            boolean isBegun,
+            @Nullable String history,
+            String nextHistory,
+            Set<NodeId> members,
+            boolean hasLeader,
+            boolean hasAsker) {
+        this(id, isBegun, history, nextHistory, members, hasLeader, hasAsker, -1, false, List.of());
+    }
+
+    /** The log of a member that cannot describe it. */
+    public static MemberLog unknown(NodeId member) {
+        return new MemberLog(member, false, null, "", Set.of(), false, false);
     }
 
     /** Returns true if this log can belong to {@code own}, the committed history of another log. */

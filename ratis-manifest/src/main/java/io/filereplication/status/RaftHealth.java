@@ -1,5 +1,6 @@
 package io.filereplication.status;
 
+import io.filereplication.log.Reasons;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
 import java.time.Duration;
@@ -36,10 +37,18 @@ public final class RaftHealth {
     private final Ticker time;
     private final AtomicReference<@Nullable Throwable> logFailure = new AtomicReference<>();
     private final AtomicLong leaderHeardNanos;
-    private volatile @Nullable String refusal;
+    private final Supplier<Optional<String>> exclusion;
 
-    /** {@code server} returns null until the server runs. */
-    public RaftHealth(RaftGroupId group, Supplier<@Nullable RaftServer> server, Ticker time) {
+    /**
+     * @param server returns null until the server runs
+     * @param exclusion returns the reason why the group sends this node no entries, with the way out
+     */
+    public RaftHealth(
+            RaftGroupId group,
+            Supplier<@Nullable RaftServer> server,
+            Supplier<Optional<String>> exclusion,
+            Ticker time) {
+        this.exclusion = exclusion;
         this.group = group;
         this.server = server;
         this.time = time;
@@ -59,21 +68,16 @@ public final class RaftHealth {
         logFailure.compareAndSet(null, cause);
     }
 
-    /** Reports that this node takes part in nothing, with the reason and the way out; empty if it takes part again. */
-    public void refused(Optional<String> sentence) {
-        refusal = sentence.orElse(null);
-    }
-
     /** The most serious current problem. */
     public Optional<Problem> problem() {
-        String refused = refusal;
-        if (refused != null) {
-            return Optional.of(new Problem(refused, false));
+        Optional<String> excluded = exclusion.get();
+        if (excluded.isPresent()) {
+            return Optional.of(new Problem(excluded.get(), false));
         }
         Throwable failure = logFailure.get();
         if (failure != null) {
-            return needsRestart(
-                    "The Raft log cannot be written: " + reason(failure) + "; free some space and restart this node");
+            return needsRestart("The Raft log cannot be written: " + Reasons.ofRoot(failure)
+                    + "; free some space and restart this node");
         }
         RaftServer running = server.get();
         if (running == null) {
@@ -112,15 +116,6 @@ public final class RaftHealth {
                         "No leader for " + silence.toSeconds()
                                 + " s: check that a majority of the members runs and that this node reaches them",
                         false));
-    }
-
-    /** Returns the message of the root cause, which comes from the operating system. Ratis's own message is less helpful. */
-    private static String reason(Throwable failure) {
-        Throwable cause = failure;
-        while (cause.getCause() != null) {
-            cause = cause.getCause();
-        }
-        return cause.getMessage() == null ? cause.toString() : cause.getMessage();
     }
 
     private static Optional<Problem> needsRestart(String sentence) {

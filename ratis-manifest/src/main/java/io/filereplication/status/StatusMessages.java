@@ -48,7 +48,7 @@ public final class StatusMessages {
     }
 
     /** Encodes a question of {@code asker} about the member's log. */
-    public static ByteString questionAboutLog(NodeId asker) {
+    public static ByteString requestLog(NodeId asker) {
         return QuestionProto.newBuilder()
                 .setMagic(MAGIC)
                 .setLogFor(asker.value())
@@ -195,7 +195,14 @@ public final class StatusMessages {
                 .setCommittedIndex(log.isBegun() ? 1 : 0)
                 .setLeader(log.hasLeader() ? UNNAMED : "")
                 .setNextHistory(log.nextHistory())
-                .setHasAsker(log.hasAsker());
+                .setHasAsker(log.hasAsker())
+                .setAskerIndex(log.askerIndex() + 1)
+                .setAbstains(log.abstains());
+        log.commits()
+                .forEach(commit -> message.addCommitsBuilder()
+                        .setTerm(commit.term())
+                        .setIndex(commit.index())
+                        .setFingerprint(commit.fingerprint()));
         String history = log.history();
         if (history != null) {
             message.setHistory(history);
@@ -222,7 +229,14 @@ public final class StatusMessages {
                             .map(member -> NodeId.of(member.getId()))
                             .collect(Collectors.toSet()),
                     !message.getLeader().isEmpty(),
-                    message.getHasAsker());
+                    message.getHasAsker(),
+                    message.getAskerIndex() - 1,
+                    message.getAbstains(),
+                    message.getCommitsList().stream()
+                            .limit(MemberLog.MAX_COMMITS)
+                            .map(commit ->
+                                    new MemberLog.Commit(commit.getTerm(), commit.getIndex(), commit.getFingerprint()))
+                            .toList());
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("Not an answer about a log: " + bytes.size() + " bytes", e);
         }

@@ -3,7 +3,10 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.status.MemberLog;
+import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.proto.StatusProtocol.CommitProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
@@ -32,6 +35,7 @@ final class LogIdentityTest {
     private final Deque<CompletableFuture<ByteString>> questions = new ArrayDeque<>();
     private final LogIdentity.Sender connection = new LogIdentity.Sender();
     private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
+    private List<Commit> commits = List.of();
     private @Nullable UUID own = OURS;
     private @Nullable Supplier<Collection<RaftPeer>> asked;
     private final LogIdentity histories = histories(false);
@@ -39,7 +43,20 @@ final class LogIdentityTest {
     private LogIdentity histories(boolean isOfApplication) {
         return new LogIdentity(
                 NodeId.of("n1"),
-                () -> own,
+                new LogIdentity.OwnLog() {
+                    @Override
+                    public @Nullable UUID history() {
+                        return own;
+                    }
+
+                    @Override
+                    public List<Commit> commits() {
+                        return commits;
+                    }
+
+                    @Override
+                    public void heard(NodeId member, MemberLog said) {}
+                },
                 () -> members,
                 peers -> {
                     asked = peers;
@@ -67,7 +84,12 @@ final class LogIdentityTest {
     }
 
     private CompletableFuture<Optional<String>> message() {
-        return histories.refusal(connection, OTHER, null, false);
+        return rejection(histories, connection, OTHER, null);
+    }
+
+    private static CompletableFuture<Optional<String>> rejection(
+            LogIdentity of, LogIdentity.Sender sender, NodeId from, @Nullable RaftPeer address) {
+        return of.identify(sender, from, address, 1, false).thenApply(LogIdentity.Identity::rejection);
     }
 
     private void answer(NodeStatusProto.Builder answer) {
@@ -112,25 +134,27 @@ final class LogIdentityTest {
         unused = message();
         questions.remove().completeExceptionally(new IOException("closed"));
 
-        histories.stopAsking();
+        histories.stopPolling();
 
         assertThat(message().join()).isPresent();
-        assertThat(histories.refusal(new LogIdentity.Sender(), NodeId.of("n3"), peer("n3"), false))
+        assertThat(rejection(histories, new LogIdentity.Sender(), NodeId.of("n3"), peer("n3")))
                 .isCompletedWithValue(Optional.empty());
         assertThat(questions).isEmpty();
     }
 
     @Test
-    void aLeaderAddsANodeAtItsFirstStartOnlyIfTheGroupLacksIt() {
-        own = null;
-        CompletableFuture<Optional<String>> decision = new CompletableFuture<>();
-        histories.openAfter(decision, () -> true);
-        assertThat(histories.refusal(connection, OTHER, null, true)).isCompletedWithValue(Optional.empty());
+    void aSenderIsRequestedAgainInItsNextTermAndRejectedIfItsLogHasDiverged() {
+        commits = List.of(new Commit(2, 12, 0));
+        var unused = message();
+        answer(history(OURS));
 
-        histories.openAfter(decision, () -> false);
-        CompletableFuture<Optional<String>> early = histories.refusal(connection, OTHER, null, true);
-        decision.complete(Optional.of("lost"));
-        assertThat(early).isCompletedWithValue(Optional.of("lost"));
+        CompletableFuture<Optional<String>> ofNewLeader =
+                histories.identify(connection, OTHER, null, 3, false).thenApply(LogIdentity.Identity::rejection);
+        answer(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
+
+        assertThat(ofNewLeader.join()).get().asString().contains("diverged");
+        assertThat(histories.problems()).singleElement().asString().contains("n2 have diverged");
+        assertThat(histories.isOther(OTHER)).isTrue();
     }
 
     /** The member was emptied and has joined again, without a new process. */
@@ -147,11 +171,13 @@ final class LogIdentityTest {
     }
 
     @Test
-    void anEmptyLogTakesWhatTheLeaderSendsWithoutAQuestion() {
+    void aLogWithoutAHistoryFitsEveryOther() {
         own = null;
 
-        assertThat(message()).isCompletedWithValue(Optional.empty());
-        assertThat(questions).isEmpty();
+        CompletableFuture<Optional<String>> message = message();
+        answer(history(THEIRS));
+
+        assertThat(message).isCompletedWithValue(Optional.empty());
     }
 
     /** Two nodes have begun the group anew a moment ago, and nothing is committed there. Their first entries look like ours. */
@@ -179,8 +205,7 @@ final class LogIdentityTest {
         answer(NodeStatusProto.newBuilder().setCommittedIndex(9));
         assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
 
-        CompletableFuture<Optional<String>> ofApplication =
-                histories.refusal(new LogIdentity.Sender(), OTHER, null, false);
+        CompletableFuture<Optional<String>> ofApplication = rejection(histories, new LogIdentity.Sender(), OTHER, null);
         questions.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
@@ -189,8 +214,7 @@ final class LogIdentityTest {
     @Test
     void aMemberWhoseApplicationAnswersSomethingElseIsWelcome() {
         for (ByteString answer : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
-            CompletableFuture<Optional<String>> message =
-                    histories.refusal(new LogIdentity.Sender(), OTHER, null, false);
+            CompletableFuture<Optional<String>> message = rejection(histories, new LogIdentity.Sender(), OTHER, null);
             questions.remove().complete(answer);
 
             assertThat(message).isCompletedWithValue(Optional.empty());
@@ -204,7 +228,7 @@ final class LogIdentityTest {
         assertThat(ofManifest.join()).isPresent();
 
         CompletableFuture<Optional<String>> ofApplication =
-                histories(true).refusal(new LogIdentity.Sender(), OTHER, null, false);
+                rejection(histories(true), new LogIdentity.Sender(), OTHER, null);
         questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
@@ -212,24 +236,9 @@ final class LogIdentityTest {
     @Test
     void aLeaderThatIsNotKnownYetIsAskedAtTheAddressInItsMessage() {
         members = List.of(peer("n1"));
-        var unused = histories.refusal(connection, OTHER, peer("n2"), false);
+        var unused = rejection(histories, connection, OTHER, peer("n2"));
 
         assertThat(questions).hasSize(1);
         assertThat(asked.get()).containsExactly(peer("n2"));
-    }
-
-    /** The node began with an empty log and without a list. A leader that is adding it marks its messages. */
-    @Test
-    void aNodeThatSomebodyTakesForAMemberAlthoughItsLogIsEmptyHasLostItsLog() {
-        own = null;
-        histories.onlyAddedWhile(() -> own == null);
-
-        assertThat(histories.refusal(connection, OTHER, null, true)).isCompletedWithValue(Optional.empty());
-        assertThat(histories.problems()).isEmpty();
-        assertThat(message().join()).isPresent();
-        assertThat(histories.problems()).singleElement().asString().contains("'member remove n1'");
-
-        own = OURS;
-        assertThat(histories.problems()).isEmpty();
     }
 }

@@ -75,7 +75,7 @@ class FollowerLogTest {
                 .setStorageRoot(directory.resolve("files"))
                 .setRaftDirectory(directory.resolve("raft"))
                 .setSecrets(ClusterSecrets.of("test", SECRET))
-                .setPatience(Duration.ZERO) // the other members never answer
+                .setBootstrapTimeout(Duration.ZERO) // the other members never answer
                 .build();
         node.start();
         channel = NettyChannelBuilder.forTarget(peers.get(0).getAddress())

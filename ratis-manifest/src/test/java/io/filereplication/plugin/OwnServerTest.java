@@ -168,7 +168,7 @@ class OwnServerTest {
                 .setProperties(properties)
                 .build()) {
             RaftClientReply reply = client.io()
-                    .sendStaleRead(Message.valueOf(StatusMessages.questionAboutLog(NodeId.of("n2"))), -1, self.getId());
+                    .sendStaleRead(Message.valueOf(StatusMessages.requestLog(NodeId.of("n2"))), -1, self.getId());
             MemberLog said = StatusMessages.decodeLog(reply.getMessage().getContent());
             assertThat(said.isBegun()).isTrue();
             assertThat(said.members()).containsExactly(NodeId.of("n1"));

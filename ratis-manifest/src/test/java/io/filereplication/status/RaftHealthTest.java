@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.FollowerInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -41,7 +42,8 @@ class RaftHealthTest {
         case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> info);
         default -> throw new UnsupportedOperationException(method);
     });
-    private final RaftHealth health = new RaftHealth(RaftGroupId.randomId(), () -> server, () -> nanos);
+    private final RaftHealth health =
+            new RaftHealth(RaftGroupId.randomId(), () -> server, Optional::empty, () -> nanos);
 
     private static <T> T fake(Class<T> type, Function<String, @Nullable Object> answers) {
         return type.cast(Proxy.newProxyInstance(

@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -69,6 +70,13 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     @Nullable
     String distrust();
+
+    /** Returns the history and the last log index of the published files, or null if they are unknown or {@link #distrust}ed. From memory. */
+    @Nullable
+    Journaled journaled();
+
+    /** The journal's knowledge of the log. */
+    record Journaled(UUID history, long index) {}
 
     /** Returns the files that this node removes after {@link #trust}. There are none while {@link #distrust} returns null. */
     Surplus surplus() throws StorageException;

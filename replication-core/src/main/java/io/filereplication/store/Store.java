@@ -383,6 +383,18 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public @Nullable Journaled journaled() {
+        try {
+            return distrust() != null
+                    ? null
+                    : new Journaled(UUID.fromString(journal.note(Note.HISTORY)), journal.appliedIndex());
+        } catch (IllegalArgumentException e) {
+            // No history was noted yet.
+            return null;
+        }
+    }
+
+    @Override
     public Surplus surplus() throws StorageException {
         if (distrust() == null) {
             return Surplus.NONE;

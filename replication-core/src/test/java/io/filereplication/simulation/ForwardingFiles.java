@@ -80,6 +80,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public @Nullable Journaled journaled() {
+        return files.journaled();
+    }
+
+    @Override
     public Surplus surplus() throws StorageException {
         return files.surplus();
     }

@@ -1,5 +1,7 @@
 package io.filereplication.node.config;
 
+import io.filereplication.FilePath;
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
@@ -16,9 +18,11 @@ import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.jspecify.annotations.Nullable;
 
@@ -89,19 +93,24 @@ final class Identity {
         } catch (NoSuchFileException e) {
             return null;
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "This node's id cannot be read: " + e, e);
+            throw new CommandFailure(ExitCode.FAILED, "This node's id cannot be read: " + Reasons.of(e), e);
         }
     }
 
-    /** Makes a new id after the loss of {@code lost}, and keeps it durably. */
+    /** Makes a new id after the loss of {@code lost}, and keeps it durably. The rest of the old log moves to {@code lost-<id>}. The node must be closed. */
     static String renew(Path log, String lost) throws CommandFailure {
-        StringBuilder id = new StringBuilder(lost).append('-');
+        StringBuilder id = new StringBuilder(
+                        stored(log) == null
+                                ? lost
+                                : lost.replaceFirst("-[" + LETTERS + "]{" + RANDOM_LETTERS + "}$", ""))
+                .append('-');
         RandomGenerator random = new SecureRandom();
         for (int i = 0; i < RANDOM_LETTERS; i++) {
             id.append(LETTERS.charAt(random.nextInt(LETTERS.length())));
         }
         Path next = log.resolve(FILE_NAME + ".new");
         try {
+            setAside(log, lost);
             try (FileChannel file = FileChannel.open(
                     next, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING, StandardOpenOption.WRITE)) {
                 file.write(ByteBuffer.wrap(id.toString().getBytes(StandardCharsets.UTF_8)));
@@ -113,7 +122,28 @@ final class Identity {
             }
             return id.toString();
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "This node's new id cannot be written: " + e, e);
+            throw new CommandFailure(ExitCode.FAILED, "This node's new id cannot be written: " + Reasons.of(e), e);
+        }
+    }
+
+    /** A crash in between leaves an empty log with the old id, which the next start finds lost again. */
+    private static void setAside(Path log, String lost) throws IOException {
+        boolean hasEntries = Stream.of("current", "sm")
+                .map(name -> log.resolve(name).toFile().list())
+                .filter(Objects::nonNull)
+                .flatMap(Stream::of)
+                .anyMatch(name -> !name.startsWith("raft-meta"));
+        if (!hasEntries) {
+            return;
+        }
+        Path aside = Files.createTempDirectory(log, "lost-" + lost.replace('/', '_') + "-");
+        for (String name : List.of("current", "sm", FilePath.RESERVED_SEGMENT)) {
+            if (Files.exists(log.resolve(name))) {
+                Files.move(log.resolve(name), aside.resolve(name), StandardCopyOption.ATOMIC_MOVE);
+            }
+        }
+        try (FileChannel directory = FileChannel.open(log, StandardOpenOption.READ)) {
+            directory.force(true);
         }
     }
 }

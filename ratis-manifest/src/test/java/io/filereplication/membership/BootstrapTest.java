@@ -3,22 +3,34 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
-import io.filereplication.membership.FirstAnswers.Decision;
-import io.filereplication.membership.FirstAnswers.Kind;
+import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** The first start of n1, whose list is n1, n2 and n3. Tries all answers of the others, in all orders. */
-final class FirstAnswersTest {
+final class BootstrapTest {
     private static final NodeId SELF = NodeId.of("n1");
     private static final List<NodeId> OTHERS = List.of(NodeId.of("n2"), NodeId.of("n3"));
+
+    private static final List<NodeId> ALL = List.of(SELF, OTHERS.get(0), OTHERS.get(1));
+    private static final UUID HISTORY = new UUID(1, 1);
+
+    private static Bootstrap bootstrap(boolean joins) {
+        return new Bootstrap(SELF, ALL, joins, null);
+    }
+
+    private static Kind after(Bootstrap bootstrap, Said said) {
+        bootstrap.add(OTHERS.get(0), said.by(OTHERS.get(0)));
+        return bootstrap.decide(true).kind();
+    }
 
     /** The answer of a member. */
     private enum Said {
@@ -48,14 +60,14 @@ final class FirstAnswersTest {
                     .filter(id -> !id.isEmpty())
                     .map(NodeId::of)
                     .collect(Collectors.toSet());
-            return new MemberLog(member, isBegun, "", "", ids, hasLeader, hasAsker);
+            return new MemberLog(member, isBegun, isBegun ? HISTORY.toString() : "", "", ids, hasLeader, hasAsker);
         }
     }
 
     /** The answers of n2 and n3, one after another. */
     private record Course(Said first, Said second, boolean joins, boolean isLate) {
         Kind decide(boolean isReversed) {
-            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, joins);
+            Bootstrap answers = bootstrap(joins);
             List<Integer> order = isReversed ? List.of(1, 0) : List.of(0, 1);
             for (int member : order) {
                 Said said = member == 0 ? first : second;
@@ -94,7 +106,7 @@ final class FirstAnswersTest {
     void nobodyBeginsASecondGroup() {
         for (Course course : all()) {
             boolean isKnown = course.has(Said.BEGUN_WITH_NEW_MEMBER);
-            if (course.decide(false) == Kind.TAKE_PART && !isKnown) {
+            if (course.decide(false) == Kind.VOTING && !isKnown) {
                 assertThat(course.has(Said.BEGUN_WITHOUT_NODE, Said.EMPTY_WITH_ANOTHER_LIST))
                         .as("%s", course)
                         .isFalse();
@@ -114,7 +126,7 @@ final class FirstAnswersTest {
                 assertThat(course.decide(false)).as("%s", course).isEqualTo(Kind.LOST);
             } else if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
                     && course.has(Said.NOTHING, Said.BEGUN_WITHOUT_NODE)) {
-                assertThat(course.decide(false)).as("%s", course).isIn(Kind.WAIT, Kind.ABSENT);
+                assertThat(course.decide(false)).as("%s", course).isIn(Kind.WAITING, Kind.ABSENT);
             }
         }
     }
@@ -125,19 +137,19 @@ final class FirstAnswersTest {
         for (Course course : all()) {
             if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
                     && !course.has(Said.BEGUN_WITH_NEW_MEMBER)) {
-                assertThat(course.decide(false)).as("%s", course).isNotEqualTo(Kind.TAKE_PART);
+                assertThat(course.decide(false)).as("%s", course).isNotEqualTo(Kind.VOTING);
             }
         }
     }
 
     @Test
     void anOlderBuildWithoutALeaderIsAwaitedToo() {
-        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+        Bootstrap answers = bootstrap(false);
         Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
         answers.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, null, "", members, false, false));
         answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
 
-        assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAIT);
+        assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAITING);
     }
 
     /** Three new nodes, in any order of their starts, and however long the last one takes. */
@@ -145,9 +157,9 @@ final class FirstAnswersTest {
     void newNodesBeginAsSoonAsAllHaveAnswered() {
         for (boolean joins : new boolean[] {false, true}) {
             assertThat(new Course(Said.EMPTY, Said.NOTHING, joins, false).decide(false))
-                    .isEqualTo(Kind.WAIT);
+                    .isEqualTo(Kind.WAITING);
             assertThat(new Course(Said.EMPTY, Said.EMPTY, joins, false).decide(false))
-                    .isEqualTo(Kind.TAKE_PART);
+                    .isEqualTo(Kind.VOTING);
         }
     }
 
@@ -155,15 +167,15 @@ final class FirstAnswersTest {
     @Test
     void onlyANodeThatMayJoinWaitsForEverForASilentMember() {
         assertThat(new Course(Said.EMPTY, Said.NOTHING, false, true).decide(false))
-                .isEqualTo(Kind.TAKE_PART);
+                .isEqualTo(Kind.VOTING);
         assertThat(new Course(Said.EMPTY, Said.NOTHING, true, true).decide(false))
-                .isEqualTo(Kind.WAIT);
+                .isEqualTo(Kind.WAITING);
     }
 
     /** A member of an older build that was restarted does not know at first that it has the group. */
     @Test
     void aMemberThatHadTheGroupStillHasItAfterItsRestart() {
-        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, true);
+        Bootstrap answers = bootstrap(true);
         answers.add(OTHERS.get(0), Said.BEGUN_WITHOUT_NODE.by(OTHERS.get(0)));
         answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
         answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
@@ -174,48 +186,74 @@ final class FirstAnswersTest {
     /** For example, the member has refused the question. It may have the group. */
     @Test
     void aMemberThatCannotTellIfItHasTheGroupHasNotAnswered() {
-        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+        Bootstrap answers = bootstrap(false);
         answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
         answers.add(OTHERS.get(1), new MemberLog(OTHERS.get(1), false, null, "", Set.of(), false, false));
 
-        assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAIT);
+        assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAITING);
     }
 
     @Test
     void aMemberThatCannotTellIfTheNodeHasLostItsLogIsNotTrustedByANodeThatCanJoin() {
         for (boolean joins : new boolean[] {false, true}) {
-            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, joins);
+            Bootstrap answers = bootstrap(joins);
             answers.add(
                     OTHERS.get(0),
                     new MemberLog(OTHERS.get(0), true, null, "", Set.of(SELF, OTHERS.get(0)), true, false));
 
-            assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAIT : Kind.TAKE_PART);
+            assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
         }
     }
 
     @Test
-    void aNodeThatHasTakenPartAndLostNothingGoesOn() {
-        FirstAnswers answers = new FirstAnswers(SELF, OTHERS, false, true);
-        answers.add(OTHERS.get(0), Said.BEGUN_AND_MEMBER_HAS_WRITTEN.by(OTHERS.get(0)));
+    void aNodeThatHasTimedOutWaitsAgainWhenAMemberWithTheGroupAppears() {
+        Bootstrap bootstrap = bootstrap(false);
+        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
 
-        assertThat(answers.decide(false).kind()).isEqualTo(Kind.TAKE_PART);
+        assertThat(after(bootstrap, Said.BEGUN_AND_CUT_OFF)).isEqualTo(Kind.WAITING);
+    }
+
+    @Test
+    void aNodeThatHadALogNeedsEveryMembersResponseAndIsLostWithoutASession() {
+        Bootstrap bootstrap = new Bootstrap(SELF, ALL, false, HISTORY);
+
+        assertThat(after(bootstrap, Said.EMPTY)).isEqualTo(Kind.WAITING);
+        assertThat(after(bootstrap, Said.BEGUN_WITH_NEW_MEMBER)).isEqualTo(Kind.LOST);
+    }
+
+    /** The first leader has written its configuration, and needs this node to commit it. */
+    @Test
+    void aLogWithoutASessionIsNoGroupYet() {
+        Bootstrap bootstrap = bootstrap(false);
+        bootstrap.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, "", "", Set.copyOf(ALL), false, true));
+
+        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
+    }
+
+    @Test
+    void aNodeWithoutAListIsAddedOnlyByAGroupThatLacksIt() {
+        assertThat(after(new Bootstrap(SELF, List.of(), true, null), Said.BEGUN_WITHOUT_NODE))
+                .isEqualTo(Kind.ABSENT);
+        assertThat(after(new Bootstrap(SELF, List.of(), true, null), Said.BEGUN_WITH_NEW_MEMBER))
+                .isEqualTo(Kind.LOST);
     }
 
     @Test
     void everySentenceNamesTheWayOut() {
         Set<Kind> seen = new HashSet<>();
         for (Said said : Said.values()) {
-            FirstAnswers answers = new FirstAnswers(SELF, OTHERS, true, false);
+            Bootstrap answers = bootstrap(false);
             answers.add(OTHERS.get(0), said.by(OTHERS.get(0)));
-            Decision decision = answers.decide(false);
+            Standing decision = answers.decide(false);
             switch (decision.kind()) {
-                case ABSENT -> assertThat(decision.sentence()).contains("--join", "'member add' on n2");
-                case LOST -> assertThat(decision.sentence()).contains("--join", "'member remove n1' on n2");
-                case WAIT -> assertThat(decision.sentence()).startsWith("waits").containsAnyOf("n2", "n3");
-                case TAKE_PART -> assertThat(decision.sentence()).isEmpty();
+                case ABSENT -> assertThat(decision.reason()).contains("--join", "'member add' on n2");
+                case LOST -> assertThat(decision.reason()).contains("--join", "'member remove n1'", "n2");
+                case WAITING -> assertThat(decision.reason()).contains("waits").containsAnyOf("n2", "n3");
+                case VOTING -> assertThat(decision.reason()).isEmpty();
+                case RECOVERING -> throw new AssertionError(decision);
             }
             seen.add(decision.kind());
         }
-        assertThat(seen).isEqualTo(EnumSet.allOf(Kind.class));
+        assertThat(seen).isEqualTo(EnumSet.complementOf(EnumSet.of(Kind.RECOVERING)));
     }
 }

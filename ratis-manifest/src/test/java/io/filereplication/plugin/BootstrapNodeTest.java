@@ -7,7 +7,6 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.membership.FirstStart;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -39,7 +38,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A group that is begun twice, on real servers: a node asks the others before it believes its list, and two histories never mix. */
-class FirstStartNodeTest {
+class BootstrapNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
 
@@ -63,7 +62,7 @@ class FirstStartNodeTest {
     }
 
     private FileReplicationNode start(int number, List<RaftPeer> listed, Duration patience) throws IOException {
-        return start(settings(number, listed).setPatience(patience));
+        return start(settings(number, listed).setBootstrapTimeout(patience));
     }
 
     private FileReplicationNode.Builder settings(int number, List<RaftPeer> listed) {
@@ -96,7 +95,11 @@ class FirstStartNodeTest {
     }
 
     private void loseRaftDirectory(int number) throws IOException {
-        try (Stream<Path> files = Files.walk(directory.resolve(number + "/raft"))) {
+        lose(number + "/raft");
+    }
+
+    private void lose(String part) throws IOException {
+        try (Stream<Path> files = Files.walk(directory.resolve(part))) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(file);
             }
@@ -147,7 +150,7 @@ class FirstStartNodeTest {
         FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
         awaitRefusal(second, "member add");
         // From its second term on, Ratis would answer that the candidate must close itself.
-        awaitRefusedVote(second, peers.get(0), "n2 has an empty log");
+        awaitRefusedVote(second, peers.get(0), "n2 is not a member");
 
         assertThat(first.group().changeMembers().add(peers.get(1), LIMIT))
                 .containsExactlyElementsOf(peers.subList(0, 2));
@@ -200,7 +203,7 @@ class FirstStartNodeTest {
         }
     }
 
-    /** Two of three nodes lose their Raft directories and begin again while the third is down. */
+    /** Two of three nodes lose their disks and begin again while the third is down. */
     @Test
     void twoHistoriesNeverMixAndEachSideNamesTheOther() throws Exception {
         for (int number = 1; number <= 3; number++) {
@@ -208,8 +211,8 @@ class FirstStartNodeTest {
         }
         put(started.get(0), "old");
         started.forEach(FileReplicationNode::close);
-        loseRaftDirectory(2);
-        loseRaftDirectory(3);
+        lose("2");
+        lose("3");
         FileReplicationNode second = start(2, peers, Duration.ZERO);
         FileReplicationNode third = start(3, peers, Duration.ZERO);
         put(second, "new");
@@ -231,7 +234,7 @@ class FirstStartNodeTest {
         awaitRefusedVote(third, peers.get(0), "another history");
     }
 
-    /** The node reaches the leader and writes to the log, but the leader does not reach the node, which listens at a wrong port. */
+    /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
     @Test
     void aNodeThatNeverGotALogEntryHasLostNothing() throws Exception {
         FileReplicationNode first = start(1, peers, Duration.ZERO);
@@ -241,14 +244,15 @@ class FirstStartNodeTest {
                 .setAddress("127.0.0.1:" + FreePorts.next())
                 .build();
         try (FileReplicationNode third = start(3, List.of(peers.get(0), peers.get(1), unreachable), LIMIT)) {
-            await().atMost(LIMIT).until(() -> first.group().manifest().session(NodeId.of("n3")) != null);
+            await().atMost(LIMIT)
+                    .until(() -> third.group().parts().participation().mayServe());
+            put(first, "oldest");
         }
+        assertThat(first.group().manifest().session(NodeId.of("n3"))).isNull();
 
         FileReplicationNode third = start(3, peers, LIMIT);
 
         put(third, "new");
-        Path marker = directory.resolve("3/raft/" + group.getUuid() + "/current/" + FirstStart.MARKER);
-        await().atMost(LIMIT).until(() -> !Files.exists(marker));
     }
 
     @Test
@@ -293,6 +297,28 @@ class FirstStartNodeTest {
         start(1, peers.subList(0, 1), LIMIT);
 
         awaitRefusedVote(second, peers.get(0), "must not vote again");
+        assertThat(started.get(2).refusal()).get().asString().contains("its group had more");
+    }
+
+    /** n2 lacks even the record of its log, and times out. n3 knows of n1's group. Both have empty logs, and would elect each other. */
+    @Test
+    void aNodeThatWaitsIsNotElectedByOneThatDoesNot() throws Exception {
+        for (int number = 1; number <= 3; number++) {
+            start(number, peers, LIMIT);
+        }
+        put(started.get(0), "old");
+        started.forEach(FileReplicationNode::close);
+        lose("2");
+        lose("3");
+        FileReplicationNode second = start(2, peers, Duration.ZERO);
+        FileReplicationNode third = start(3, peers, Duration.ofHours(1));
+
+        awaitRefusedVote(third, peers.get(1), "n3 must not lead");
+
+        start(1, peers, LIMIT);
+        await().atMost(LIMIT)
+                .untilAsserted(() -> assertThat(second.group().members().here().problems())
+                        .anyMatch(problem -> problem.contains("waits until the group of n1 has a leader")));
     }
 
     private void awaitRefusedVote(FileReplicationNode from, RaftPeer to, String reason) {

@@ -1,0 +1,163 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import io.filereplication.membership.Standing.Kind;
+import io.filereplication.status.MemberLog;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides the {@link Standing} of a node whose log is empty. Such a node is new, or it has lost its log, and only witnesses can tell which.
+ * The node votes if they show that it is new: either a member with a leader has never seen it write, or no listed member has a history.
+ *
+ * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not thread-safe.
+ */
+final class Bootstrap {
+    private final NodeId self;
+    private final Set<NodeId> others;
+    private final boolean isListed;
+    private final boolean joins;
+    private final @Nullable String formerHistory;
+    private final Map<NodeId, MemberLog> responses = new TreeMap<>();
+
+    /**
+     * @param listed the initial members in the settings; none if the node waits to be added
+     * @param joins true if the group may exist without this node. Then a silent member is awaited without a timeout
+     * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
+     */
+    Bootstrap(NodeId self, Collection<NodeId> listed, boolean joins, @Nullable UUID formerHistory) {
+        this.self = self;
+        this.others = listed.stream().filter(id -> !id.equals(self)).collect(Collectors.toSet());
+        this.isListed = !listed.isEmpty();
+        this.joins = joins && !others.isEmpty();
+        this.formerHistory = formerHistory == null ? null : formerHistory.toString();
+    }
+
+    /** Notes the response of {@code member}. A member of an older build that is starting does not know its history yet, so its last response stays. */
+    void add(NodeId member, MemberLog said) {
+        MemberLog before = responses.get(member);
+        boolean cannotTell =
+                !said.isBegun() && said.history() == null && said.members().isEmpty();
+        if (!cannotTell && (before == null || hasHistory(said) || !hasHistory(before))) {
+            responses.put(member, said);
+        }
+    }
+
+    /** {@code isTimedOut} is true if the members had enough time to respond. */
+    Standing decide(boolean isTimedOut) {
+        Optional<MemberLog> witness = find(said -> said.hasLeader() && wasMember(said));
+        if (witness.isPresent()) {
+            return new Standing(
+                    Kind.LOST,
+                    "The Raft directory is empty, but " + self + " has been a member of this group before, as "
+                            + witness.get().id() + " confirms. A node that lost its log must not vote again: "
+                            + Standing.newId(self));
+        }
+        // The first released build cannot name its history or its writers. Only a node without another way in trusts
+        // it.
+        if (find(said -> isIn(said) && said.hasLeader() && !(joins && said.history() == null))
+                .isPresent()) {
+            return Standing.VOTING;
+        }
+        Optional<MemberLog> without = find(said -> !isIn(said));
+        if (without.isPresent()) {
+            return new Standing(Kind.ABSENT, isListed ? notAMember(without.get()) : "");
+        }
+        // Without a timeout, because Ratis counts no vote of an empty log for a candidate with committed entries. This
+        // node could only elect another empty one.
+        return find(said -> true).map(this::awaitLeader).orElseGet(() -> newGroup(isTimedOut));
+    }
+
+    /** No member that responds has a history. */
+    private Standing newGroup(boolean isTimedOut) {
+        if (!isListed) {
+            return new Standing(Kind.ABSENT, "");
+        }
+        List<NodeId> different = others.stream()
+                .filter(member -> responses.containsKey(member) && hasOtherList(responses.get(member)))
+                .sorted()
+                .toList();
+        if (!different.isEmpty()) {
+            return waiting("waits, because " + LogIdentity.names(different)
+                    + (different.size() == 1 ? " lists" : " list") + " other members (node.peers)");
+        }
+        Set<NodeId> silent = new TreeSet<>(others);
+        silent.removeAll(responses.keySet());
+        if (silent.isEmpty()) {
+            return Standing.VOTING;
+        }
+        String names = LogIdentity.names(silent);
+        if (formerHistory != null) {
+            return new Standing(
+                    Kind.WAITING,
+                    "The Raft directory is empty, but this node had a log. It waits for the answer of " + names
+                            + ", where the group may still exist: start the members that are down, or take those that are lost for good"
+                            + " off the list (node.peers)");
+        }
+        // The listed members can bootstrap without silent ones, because a quorum of them must vote.
+        return !joins && isTimedOut
+                ? new Standing(Kind.VOTING, "no answer from " + names + ": the group goes on with the others")
+                : waiting("waits for the answer of " + names);
+    }
+
+    /** Returns the first matching response of a member that has a history. */
+    private Optional<MemberLog> find(Predicate<MemberLog> wanted) {
+        return responses.values().stream()
+                .filter(said -> hasHistory(said) && wanted.test(said))
+                .findFirst();
+    }
+
+    /** A log without any writer session contains no change, so a new group may overwrite it. */
+    private static boolean hasHistory(MemberLog said) {
+        return said.isBegun()
+                && !("".equals(said.history()) && said.nextHistory().isEmpty());
+    }
+
+    /** A node opens its first writer session only after it has a log entry. A node that is not an initial member is added only after it has the log. */
+    private boolean wasMember(MemberLog said) {
+        if (!isIn(said)) {
+            return joins && said.hasAsker();
+        }
+        return said.hasAsker() || others.isEmpty() || (formerHistory != null && formerHistory.equals(said.history()));
+    }
+
+    private boolean isIn(MemberLog said) {
+        return said.members().contains(self);
+    }
+
+    /** Returns true if the member is about to bootstrap a group without this node. A node that joins has no list. */
+    private boolean hasOtherList(@Nullable MemberLog said) {
+        return said != null && !said.members().isEmpty() && !isIn(said);
+    }
+
+    private static Standing waiting(String reason) {
+        return new Standing(Kind.WAITING, "This node starts for the first time, and " + reason);
+    }
+
+    private Standing awaitLeader(MemberLog said) {
+        return waiting(
+                said.hasLeader()
+                        ? "waits, because " + said.id()
+                                + " has an older build, and cannot tell if this node has lost its log. Upgrade "
+                                + said.id() + ", or start this node without --join if it is new"
+                        : "waits until the group of " + said.id()
+                                + " has a leader, because the log of this node may be lost. Start the"
+                                + " members that are down. If a quorum is lost for good, run 'member recover' on a member that has its log");
+    }
+
+    private String notAMember(MemberLog said) {
+        return said.id() + " has this group already, and " + self + " is not one of its members ("
+                + said.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
+                + "): start this node with --join, and they add it. To decide yourself, let it list only itself, and run 'member add' on "
+                + said.id();
+    }
+}

@@ -1,0 +1,32 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftPeer;
+
+/**
+ * The way in which a complete node gets into its group. An application with its own server decides on its members itself, and has none.
+ *
+ * @param group the group with its initial members; without members if the group exists already
+ * @param joins true if the node may request to be added
+ * @param timeout after this time, a bootstrap goes on without the members that do not respond
+ * @param joinMarker the file that exists while the node waits to be added
+ */
+public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration timeout, Path joinMarker) {
+    public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
+
+    /** The initial members. */
+    List<NodeId> listed() {
+        return group.getPeers().stream().map(RaftMembership::id).toList();
+    }
+
+    /** Returns false for a listener, which must be listed before the group has it, and cannot bootstrap a group. */
+    boolean votes() {
+        RaftPeer listed = group.getPeer(self.getId());
+        return listed == null || listed.getStartupRole() != RaftPeerRole.LISTENER;
+    }
+}

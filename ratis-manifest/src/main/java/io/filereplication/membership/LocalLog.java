@@ -1,0 +1,172 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import io.filereplication.manifest.LogHistory;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.Session;
+import io.filereplication.status.MemberLog;
+import io.filereplication.status.MemberLog.Commit;
+import java.io.IOException;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.server.storage.RaftStorageMetadata;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.jspecify.annotations.Nullable;
+
+/** Reads this node's open Raft log and its configuration. Thread-safe. */
+final class LocalLog {
+    /** The position of an empty log. */
+    private static final TermIndex NOTHING = TermIndex.valueOf(0, RaftLog.INVALID_LOG_INDEX);
+
+    private final NodeId self;
+    private final RaftServer.Division division;
+    private final RaftLog log;
+    private final Manifest manifest;
+
+    private LocalLog(NodeId self, RaftServer.Division division, Manifest manifest) {
+        this.self = self;
+        this.division = division;
+        this.log = division.getRaftLog();
+        this.manifest = manifest;
+    }
+
+    /** Returns null until Ratis has opened the log and read {@code raft-meta}. */
+    static @Nullable LocalLog of(NodeId self, RaftServer.@Nullable Division division, Manifest manifest) {
+        // Ratis sets the first role after both.
+        return division == null || !hasRole(division) ? null : new LocalLog(self, division, manifest);
+    }
+
+    private static boolean hasRole(RaftServer.Division division) {
+        return division.getInfo().getCurrentRole() != null;
+    }
+
+    /** Returns true while neither an entry nor a snapshot is on the disk. */
+    boolean isEmpty() {
+        return log.getFlushIndex() < 0 && log.getSnapshotIndex() < 0;
+    }
+
+    /** The history of the committed entries, or null if there is none yet. */
+    @Nullable
+    UUID history() {
+        UUID applied = manifest.history();
+        return applied != null ? applied : LogHistory.upTo(log.getLastCommittedIndex(), manifest, log);
+    }
+
+    /** The history that the log has if all its entries are committed, or null. */
+    @Nullable
+    UUID expectedHistory() {
+        return LogHistory.upTo(log.getNextIndex() - 1, manifest, log);
+    }
+
+    /** The last entry in the log or in the snapshot. */
+    TermIndex lastEntry() {
+        SnapshotInfo snapshot = division.getStateMachine().getLatestSnapshot();
+        return Stream.of(NOTHING, log.getLastEntryTermIndex(), snapshot == null ? null : snapshot.getTermIndex())
+                .filter(entry -> entry != null)
+                .max(TermIndex::compareTo)
+                .orElseThrow();
+    }
+
+    boolean contains(TermIndex entry) {
+        return log.contains(entry);
+    }
+
+    long commitIndex() {
+        return log.getLastCommittedIndex();
+    }
+
+    long configurationIndex() {
+        return division.getRaftConf().getLogEntryIndex();
+    }
+
+    /** Voters and listeners of the newest configuration. */
+    Set<NodeId> members() {
+        RaftConfiguration configuration = division.getRaftConf();
+        return Stream.of(RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER)
+                .flatMap(role -> configuration.getCurrentPeers(role).stream())
+                .map(peer -> NodeId.of(peer.getId().toString()))
+                .collect(Collectors.toSet());
+    }
+
+    /** Returns true if this node can elect itself. */
+    boolean isOnlyVoter() {
+        RaftConfiguration configuration = division.getRaftConf();
+        return !configuration.getAllPeers().isEmpty() && !hasOtherVoters(configuration);
+    }
+
+    private boolean hasOtherVoters(RaftConfiguration configuration) {
+        return configuration.getAllPeers().stream()
+                .anyMatch(peer -> !peer.getId().equals(division.getId()));
+    }
+
+    boolean hasLeader() {
+        return division.getInfo().getLeaderId() != null;
+    }
+
+    /** Returns the present position, which continues {@code before}. Returns null if the log is empty or closed. */
+    @Nullable
+    LogPosition position(@Nullable LogPosition before) throws IOException {
+        TermIndex last = log.isOpened() ? log.getTermIndex(log.getFlushIndex()) : null;
+        if (last == null) {
+            return null;
+        }
+        RaftStorageMetadata metadata =
+                division.getRaftStorage().getMetadataFile().getMetadata();
+        RaftConfiguration configuration = division.getRaftConf();
+        long index = configuration.getLogEntryIndex();
+        // Ratis writes raft-meta.conf while it applies the entry.
+        boolean isStored = index <= division.getInfo().getLastAppliedIndex() && log.getTermIndex(index) != null;
+        return new LogPosition(
+                self,
+                history(),
+                metadata.getTerm(),
+                !metadata.getVotedFor().toString().isEmpty(),
+                last,
+                isStored ? index : before == null ? RaftLog.INVALID_LOG_INDEX : before.configurationIndex(),
+                hasOtherVoters(configuration),
+                Commits.withFingerprints(
+                        Commits.extend(
+                                before == null ? List.of() : before.commits(),
+                                log.getStartIndex(),
+                                log.getLastCommittedIndex(),
+                                log::getTermIndex),
+                        log));
+    }
+
+    /**
+     * Returns the response to {@code asker}'s request about this log.
+     *
+     * @param isCurrent true if the manifest has every change that was committed before this process started
+     */
+    MemberLog describe(NodeId asker, boolean isCurrent, boolean abstains, List<Commit> commits) {
+        UUID history = history();
+        UUID next = history != null ? null : expectedHistory();
+        // Read before the session, which may be in the entries that the manifest still lacks.
+        boolean knowsSessions = isCurrent || division.getInfo().isLeaderReady();
+        Session session = manifest.session(asker);
+        return new MemberLog(
+                self,
+                log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0,
+                history == null && manifest.stopped() != null ? null : text(history),
+                text(next),
+                members(),
+                hasLeader() && (knowsSessions || session != null),
+                session != null || !knowsSessions,
+                // A process writes into its session only after it has applied the entry that opened the session.
+                session == null || session.sequence() == 0 ? RaftLog.INVALID_LOG_INDEX : session.epoch() - 1,
+                abstains,
+                commits);
+    }
+
+    private static String text(@Nullable UUID history) {
+        return history == null ? "" : history.toString();
+    }
+}

@@ -1,0 +1,258 @@
+package io.filereplication.membership;
+
+import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
+import io.filereplication.membership.Standing.Kind;
+import io.filereplication.status.MemberLog.Commit;
+import io.filereplication.store.LocalFiles.Journaled;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.io.RandomAccessFile;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.List;
+import java.util.Properties;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.util.AtomicFileOutputStream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Records the {@link LogPosition} below the storage root, so that a node notices at its start if its Raft directory is older than it was. Ratis
+ * cannot notice that: a log without its last segments looks like the log of a slow follower.
+ *
+ * <p>The record follows the Raft directory and is never ahead of it, so Raft never waits for the disk of the files. It is written right after each
+ * change, which survives a kill, and fsynced once a second.
+ *
+ * <p>Thread-safe. The lock of this object is held while the file is written.
+ */
+public final class LogWitness implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(LogWitness.class);
+    private static final String FILE_NAME = "log-position";
+
+    private final NodeId self;
+    private final Path file;
+    private final NodeLog log;
+    /** The record of the previous process with this node's id, or null. */
+    private final @Nullable LogPosition former;
+    /** The history of the files and the last log index in their journal. The only witness after an upgrade from a build without the record. */
+    private final @Nullable Journaled journal;
+
+    private final AtomicBoolean needsSync = new AtomicBoolean();
+    private volatile @Nullable LogPosition recorded;
+    private volatile boolean hadOlderTerm;
+    private @Nullable RandomAccessFile out;
+    private boolean isClosed;
+
+    /** Reads the record. The caller holds the lock of the storage root. */
+    public LogWitness(NodeId self, Path storageRoot, @Nullable Journaled journal, NodeLog log) {
+        this.self = self;
+        this.file = storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME);
+        this.log = log;
+        LogPosition found = read(file, log);
+        this.former = found != null && found.node().equals(self) ? found : null;
+        this.journal = found == null ? journal : null;
+        this.recorded = former;
+    }
+
+    private static @Nullable LogPosition read(Path file, NodeLog log) {
+        try (InputStream in = Files.newInputStream(file)) {
+            LogPosition found = LogPosition.parse(in.readNBytes(LogPosition.MAX_BYTES));
+            if (found == null) {
+                log.warn(LOG, "ignores {}, which is damaged", file);
+            }
+            return found;
+        } catch (NoSuchFileException e) {
+            return null;
+        } catch (IOException e) {
+            log.warn(LOG, "ignores {}, which cannot be read: {}", file, Reasons.of(e));
+            return null;
+        }
+    }
+
+    /**
+     * Restores the term and the vote in {@code raft-meta} if that file is missing or older than the record. Otherwise the node could vote twice in
+     * a term, or follow a deposed leader. Call this before Ratis opens the directory.
+     *
+     * @param current the directory {@code current} of the group
+     */
+    public void restoreTerm(Path current) throws IOException {
+        String[] names = current.toFile().list();
+        Path metadata = current.resolve("raft-meta");
+        if (names == null || names.length == 0 || (former == null && Files.exists(metadata))) {
+            return;
+        }
+        if (former == null) {
+            if (Stream.of(names).noneMatch(name -> name.startsWith("log_"))) {
+                return;
+            }
+            throw new IOException(
+                    "raft-meta is missing, so this node has forgotten its votes: " + Standing.newId(self));
+        }
+        Properties stored = new Properties();
+        long term = -1;
+        try (InputStream in = Files.newInputStream(metadata)) {
+            stored.load(in);
+            term = Long.parseLong(stored.getProperty("term", "-1"));
+        } catch (NoSuchFileException | IllegalArgumentException e) {
+            LOG.debug("{} is missing or damaged", metadata, e);
+        }
+        boolean lacksVote =
+                former.hasVoted() && stored.getProperty("votedFor", "").isEmpty();
+        if (term > former.term() || (term == former.term() && !lacksVote)) {
+            return;
+        }
+        log.warn(LOG, "{} is missing or older than it was: restores the term {}", metadata, former.term());
+        hadOlderTerm = true;
+        stored.setProperty("term", Long.toString(former.term()));
+        // A vote for itself keeps the node from voting for anybody in this term.
+        stored.setProperty("votedFor", self.value());
+        try (OutputStream replacement = new AtomicFileOutputStream(metadata.toFile())) {
+            stored.store(replacement, "");
+        }
+    }
+
+    /** The history of the log that this node had before this start, or null. */
+    @Nullable
+    UUID formerHistory() {
+        return former == null ? null : former.history();
+    }
+
+    /** The index of the last entry that this node had before this start, as far as the record knows. */
+    long formerIndex() {
+        return former == null ? -1 : former.lastEntry().getIndex();
+    }
+
+    /** Compares the Raft directory with the record. Call this at the start, before the log changes. */
+    Standing examine(LocalLog local) {
+        TermIndex last = local.lastEntry();
+        UUID history = local.expectedHistory();
+        if (former == null || !former.mayBeOf(history)) {
+            boolean isBehindJournal =
+                    journal != null && journal.history().equals(history) && last.getIndex() < journal.index();
+            return journal != null && isBehindJournal && !local.isOnlyVoter()
+                    ? recovering(shorter(last, journal.index()))
+                    : Standing.VOTING;
+        }
+        if (local.isOnlyVoter()) {
+            // The only voter has promised nothing to anybody, unless it has forgotten the others.
+            return former.hasOtherVoters() && !local.contains(former.lastEntry())
+                    ? lost("This node is the only voter in its Raft directory, but its group had more")
+                    : Standing.VOTING;
+        }
+        if (local.configurationIndex() < former.configurationIndex()
+                && former.configurationIndex() <= last.getIndex()) {
+            // No leader sends an entry again that the log has passed.
+            return lost("The list of members in the Raft directory (raft-meta.conf) is missing or older than it was");
+        }
+        if (last.compareTo(former.lastEntry()) < 0) {
+            return recovering(shorter(last, former.lastEntry().getIndex()));
+        }
+        return hadOlderTerm ? recovering("raft-meta had lost the term " + former.term()) : Standing.VOTING;
+    }
+
+    private static String shorter(TermIndex last, long had) {
+        return "its log " + (last.getIndex() < 0 ? "is empty" : "ends at entry " + last.getIndex())
+                + ", and had reached entry " + had;
+    }
+
+    private static Standing recovering(String evidence) {
+        return new Standing(
+                Kind.RECOVERING,
+                "The Raft directory is older than it was: " + evidence
+                        + ". This node does not vote until a leader has brought it up"
+                        + " to date: start the other members. If no quorum of undamaged members is left, run 'member recover'");
+    }
+
+    private Standing lost(String evidence) {
+        return new Standing(
+                Kind.LOST,
+                evidence + ". A node that lost a part of its log must not vote again: " + Standing.newId(self)
+                        + ". If no other member is left, run 'member recover', or delete " + file
+                        + " to go on with this directory");
+    }
+
+    /** The committed entries that this node has seen in the log of {@code history}; see {@link Commits}. */
+    List<Commit> commits(@Nullable UUID history) {
+        LogPosition now = recorded;
+        return now != null && history != null && history.equals(now.history()) ? now.commits() : List.of();
+    }
+
+    /** Writes the present position if it has changed. Blocks. */
+    synchronized void record(LocalLog local) {
+        LogPosition before = recorded;
+        // A log that has begun again, or that the only voter has rolled back, does not continue the record.
+        boolean continues = before != null
+                && before.history() != null
+                && before.history().equals(local.history())
+                && !(before.equals(former) && local.isOnlyVoter());
+        try {
+            LogPosition now = isClosed ? null : local.position(continues ? before : null);
+            if (now != null && !now.equals(before)) {
+                write(now.toBytes());
+                recorded = now;
+                needsSync.set(true);
+            }
+        } catch (IOException e) {
+            log.failure(LOG, "cannot write {}, so a loss of log entries may go unnoticed: {}", file, Reasons.of(e));
+        }
+    }
+
+    /** Overwrites in place, which needs no free space. Not through a channel, which an interrupt would close. */
+    private void write(byte[] bytes) throws IOException {
+        RandomAccessFile open = out;
+        if (open == null) {
+            boolean isNew = !Files.exists(file);
+            open = new RandomAccessFile(file.toFile(), "rw");
+            out = open;
+            if (isNew) {
+                open.write(bytes);
+                force(file.resolveSibling("."));
+            }
+        }
+        open.seek(0);
+        open.write(bytes);
+    }
+
+    /** Makes the record durable. Blocks, without the lock, so that a slow disk delays no later record. */
+    void sync() {
+        try {
+            if (needsSync.getAndSet(false)) {
+                force(file);
+            }
+        } catch (IOException e) {
+            needsSync.set(true);
+            LOG.debug("{} is not durable yet", file, e);
+        }
+    }
+
+    private static void force(Path path) throws IOException {
+        try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
+            channel.force(false);
+        }
+    }
+
+    /** Call this before the storage root is unlocked. */
+    @Override
+    public void close() throws IOException {
+        RandomAccessFile open;
+        synchronized (this) {
+            isClosed = true;
+            open = out;
+        }
+        if (open != null) {
+            open.close();
+            sync();
+        }
+    }
+}

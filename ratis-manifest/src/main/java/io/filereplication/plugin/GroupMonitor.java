@@ -1,0 +1,85 @@
+package io.filereplication.plugin;
+
+import io.filereplication.log.NodeLog;
+import io.filereplication.membership.MembershipReport;
+import io.filereplication.pull.Puller;
+import io.filereplication.status.LocalStatus;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.nio.file.FileStore;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Polls the state of a group that no event reports: if this node follows the log, new problems of its membership, and the free space. */
+final class GroupMonitor {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
+    private static final Duration RAFT_INTERVAL = Duration.ofSeconds(1);
+    private static final Duration DISK_INTERVAL = Duration.ofSeconds(10);
+
+    private final BooleanSupplier followsLog;
+    private final Puller puller;
+    private final MembershipReport report;
+    private final LocalStatus status;
+    private final Path storageRoot;
+    private final Scheduler time;
+    private final NodeLog log;
+    /** Only {@link #pollRaft} uses this field. */
+    private volatile List<String> logged = List.of();
+
+    GroupMonitor(
+            BooleanSupplier followsLog,
+            Puller puller,
+            MembershipReport report,
+            LocalStatus status,
+            Path storageRoot,
+            Scheduler time,
+            NodeLog log) {
+        this.followsLog = followsLog;
+        this.puller = puller;
+        this.report = report;
+        this.status = status;
+        this.storageRoot = storageRoot;
+        this.time = time;
+        this.log = log;
+    }
+
+    /** Call this once. Never blocks. */
+    void start() {
+        puller.followsLog(followsLog.getAsBoolean());
+        time.schedule(RAFT_INTERVAL, this::pollRaft);
+        time.executeSoon(this::pollDisk);
+    }
+
+    /** A node that does not follow the log is not caught up. Never blocks. */
+    private void pollRaft() {
+        try {
+            puller.followsLog(followsLog.getAsBoolean());
+            List<String> before = logged;
+            logged = Stream.concat(report.exclusion().stream(), report.problems().stream())
+                    .toList();
+            logged.stream()
+                    .filter(problem -> !before.contains(problem))
+                    .forEach(problem -> log.warn(LOG, "{}", problem));
+        } finally {
+            time.schedule(RAFT_INTERVAL, this::pollRaft);
+        }
+    }
+
+    /** Reads the free space ahead, so that a status request needs no I/O. A disk that hangs occupies one worker. */
+    private void pollDisk() {
+        try {
+            FileStore disk = Files.getFileStore(storageRoot);
+            status.space(disk.getUsableSpace(), disk.getTotalSpace());
+        } catch (IOException e) {
+            LOG.debug("{}: the free space is unknown", log, e);
+        } finally {
+            time.schedule(DISK_INTERVAL, () -> time.executeSoon(this::pollDisk));
+        }
+    }
+}
