@@ -41,15 +41,15 @@ final class Documents {
         return Files.readString(root().resolve(path));
     }
 
-    /** All Markdown documents in the root, in {@code docs} and in {@code docs/deploy}. */
+    /** All Markdown documents in the root and below {@code docs}. */
     static List<Path> all() throws IOException {
-        List<Path> documents = new ArrayList<>();
-        for (Path directory : List.of(root(), root().resolve("docs"), root().resolve("docs/deploy"))) {
-            try (Stream<Path> files = Files.list(directory)) {
-                files.filter(file -> file.toString().endsWith(".md")).sorted().forEach(documents::add);
-            }
+        try (Stream<Path> top = Files.list(root());
+                Stream<Path> below = Files.walk(root().resolve("docs"))) {
+            return Stream.concat(top, below)
+                    .filter(file -> file.toString().endsWith(".md"))
+                    .sorted()
+                    .toList();
         }
-        return documents;
     }
 
     /** The fenced code blocks in {@code language}, in order. */

@@ -137,7 +137,7 @@ class ReadmeTest {
     void failuresNameTestsThatKnowThem() throws Exception {
         List<String> wrong = new ArrayList<>();
         int rows = 0;
-        for (String line : Documents.read("docs/failures.md").lines().toList()) {
+        for (String line : Documents.read("docs/internals/failures.md").lines().toList()) {
             Matcher row = FAILURE.matcher(line);
             if (row.matches()) {
                 rows++;

@@ -5,7 +5,7 @@
  * {@link io.filereplication.wire.ClientHandshake}, {@link io.filereplication.wire.ClientSession} and
  * {@link io.filereplication.wire.AnswerReader}. A server uses {@link io.filereplication.wire.ServerSessions},
  * {@link io.filereplication.wire.ProvenRequest} and {@link io.filereplication.wire.AnswerSealer}. The layouts are shown in the
- * classes that write the messages, and in docs/protocol.md.
+ * classes that write the messages, and in docs/internals/protocol.md.
  *
  * <p><b>Invariant:</b> no field is used before the MAC over the whole message was verified, and no length is used before it was
  * checked.

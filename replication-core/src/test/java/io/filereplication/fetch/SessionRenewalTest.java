@@ -35,7 +35,7 @@ import org.junit.jupiter.api.io.TempDir;
 class SessionRenewalTest extends FetchFixture {
     private static final Duration A_LONG_TIME = Duration.ofMinutes(5);
     private static final Duration SESSION_AGE = FetchConfig.defaults().sessionAge();
-    /** Kind of this message in docs/protocol.md. */
+    /** Kind of this message in docs/internals/protocol.md. */
     private static final int HELLO_ANSWER = 2;
 
     private static final FetchOutcome ALL = new FetchOutcome.Received(100);

@@ -18,7 +18,7 @@ import java.util.function.BiFunction;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Local files with the bugs of docs/failures.md, one each. */
+/** Local files with the bugs of docs/internals/failures.md, one each. */
 final class BrokenFiles {
     private BrokenFiles() {}
 
