@@ -27,12 +27,12 @@ public final class PrefixHasher {
     public void update(ByteBuffer bytes) {
         int limit = bytes.limit();
         while (bytes.position() < limit) {
-            int room = PrefixDigests.CHUNK_BYTES - (int) (position % PrefixDigests.CHUNK_BYTES);
-            int take = Math.min(room, limit - bytes.position());
+            int toBoundary = PrefixDigests.CHUNK_BYTES - (int) (position % PrefixDigests.CHUNK_BYTES);
+            int take = Math.min(toBoundary, limit - bytes.position());
             hash(bytes, take);
             soFar = null;
             position += take;
-            if (take == room) {
+            if (take == toBoundary) {
                 boundaries.writeBytes(digestSoFar().toBytes());
             }
         }

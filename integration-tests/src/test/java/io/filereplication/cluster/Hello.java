@@ -39,7 +39,7 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
         try (DataStreamTransport transport =
                         new DataStreamTransport("test", group, id -> peer, TestCluster.properties(), tls);
-                PeerTransport.Answer answer = transport.send(asked, Lane.SMALL, handshake.hello(), PATIENCE);
+                PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), PATIENCE);
                 PeerTransport.Packet packet = answer.next(PATIENCE)) {
             if (packet == null) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, "no answer");

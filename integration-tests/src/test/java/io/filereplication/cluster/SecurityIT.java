@@ -142,11 +142,11 @@ class SecurityIT {
         Parameters encrypted = certificates.streamClientWithoutCertificate(true);
         assertThatThrownBy(() -> sayHello(encrypted, wrong))
                 .isInstanceOfSatisfying(
-                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REFUSED));
+                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REJECTED));
         assertThat(sayHello(encrypted, right)).isNotNull();
         assertThatThrownBy(() -> sayHello(encrypted, wrong))
                 .isInstanceOfSatisfying(
-                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REFUSED));
+                        WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REJECTED));
         assertThatThrownBy(() -> sayHello(certificates.streamClientWithoutCertificate(false), right))
                 .as("a client that does not trust the server's authority")
                 .isInstanceOfSatisfying(

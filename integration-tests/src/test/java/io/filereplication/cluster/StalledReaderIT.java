@@ -47,7 +47,7 @@ class StalledReaderIT {
     void aReaderThatStallsIsGivenUpAndEverybodyElseIsServed() throws Exception {
         try (TestCluster cluster = new TestCluster(directory, 2)) {
             cluster.start();
-            FileEntry large = put(cluster, "large", Protocol.MAX_ANSWER_BYTES);
+            FileEntry large = put(cluster, "large", Protocol.MAX_RESPONSE_BYTES);
             cluster.assertConverged(expected);
             awaitNothingIsTaken(cluster);
             long stalledBefore = cluster.node(1).group().serveStats().stalledReaders();
@@ -60,11 +60,11 @@ class StalledReaderIT {
                 RaftGroupId group = cluster.group().getGroupId();
                 ClientSession session = new Hello(NodeId.of("n2"), TestCluster.secrets(), new Parameters())
                         .sayTo(cluster.peer(1), group);
-                List<PeerTransport.Answer> answers = new ArrayList<>();
+                List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataStreamTransport transport = new DataStreamTransport(
                         "test", group, id -> behindProxy, TestCluster.properties(), new Parameters())) {
                     for (int i = 0; i < REQUESTS; i++) {
-                        List<WantedRange> whole = List.of(WantedRange.of(large, 0, Protocol.MAX_ANSWER_BYTES));
+                        List<WantedRange> whole = List.of(WantedRange.of(large, 0, Protocol.MAX_RESPONSE_BYTES));
                         answers.add(transport.send(
                                 NodeId.of("n1"),
                                 Lane.BULK,
@@ -79,7 +79,7 @@ class StalledReaderIT {
                             .until(() -> cluster.node(1).group().serveStats().stalledReaders() > stalledBefore);
                     awaitNothingIsTaken(cluster);
                 } finally {
-                    answers.forEach(PeerTransport.Answer::close);
+                    answers.forEach(PeerTransport.Response::close);
                 }
             }
             put(cluster, "afterwards", 9 * MIB);

@@ -51,7 +51,7 @@ final class DataStreamConnection {
 
     private final Object lock = new Object();
     private @Nullable DataStreamClient client;
-    private int answers;
+    private int openResponses;
     private boolean retired;
     private boolean closed;
 
@@ -97,7 +97,7 @@ final class DataStreamConnection {
      * Sends the request as soon as there is a connection. Does not wait for that: the reader of the answer waits. Returns null if
      * the connection was retired meanwhile and nothing was sent.
      */
-    PeerTransport.@Nullable Answer send(ByteBuffer request, Duration connectTimeout) throws FetchException {
+    PeerTransport.@Nullable Response send(ByteBuffer request, Duration connectTimeout) throws FetchException {
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
         try {
             connector.execute(() -> open(request, sent));
@@ -110,7 +110,7 @@ final class DataStreamConnection {
                     MAX_WAITING + " requests already wait for the connection " + name,
                     e);
         }
-        return new StreamAnswer(sent, connectTimeout);
+        return new StreamResponse(sent, connectTimeout);
     }
 
     /** Runs on the connector thread, where Ratis may block for any time. */
@@ -122,10 +122,10 @@ final class DataStreamConnection {
             DataStreamInput input = client().streamReadOnly(request);
             if (!sent.complete(input)) {
                 input.close();
-                letGo();
+                release();
             }
         } catch (IOException | RuntimeException e) {
-            letGo();
+            release();
             // Retired here, because the reader may be gone, and the next request must not get the same client.
             retire();
             sent.completeExceptionally(e);
@@ -135,8 +135,8 @@ final class DataStreamConnection {
     /** Returns the client and counts one more answer. Only the connector thread calls this while the connection is usable. */
     private DataStreamClient client() throws IOException {
         synchronized (lock) {
-            answers++;
-            refuseIfRetired();
+            openResponses++;
+            throwIfRetired();
             if (client != null) {
                 return client;
             }
@@ -152,7 +152,7 @@ final class DataStreamConnection {
         boolean isInUse = false;
         try {
             synchronized (lock) {
-                refuseIfRetired();
+                throwIfRetired();
                 client = built;
                 isInUse = true;
                 return built;
@@ -176,17 +176,17 @@ final class DataStreamConnection {
     }
 
     /** Called with {@link #lock} held. */
-    private void refuseIfRetired() throws IOException {
+    private void throwIfRetired() throws IOException {
         if (retired) {
             throw new IOException("The connection " + name + " was closed");
         }
     }
 
     /** Releases the connection after an answer has ended. */
-    private void letGo() {
+    private void release() {
         DataStreamClient unused;
         synchronized (lock) {
-            answers--;
+            openResponses--;
             unused = takeUnusedClient();
         }
         close(unused);
@@ -218,7 +218,7 @@ final class DataStreamConnection {
     }
 
     private @Nullable DataStreamClient takeUnusedClient() {
-        if (!retired || answers > 0) {
+        if (!retired || openResponses > 0) {
             return null;
         }
         DataStreamClient unused = client;
@@ -245,7 +245,7 @@ final class DataStreamConnection {
      * The messages of one read-only stream. Each reply of Ratis has Netty memory that must be released. The reader of a packet
      * releases it. This class releases the replies that arrive after {@link #close()}.
      */
-    private final class StreamAnswer implements PeerTransport.Answer {
+    private final class StreamResponse implements PeerTransport.Response {
 
         /** Completes with the stream when the connection is open and the request was sent. */
         private final CompletableFuture<DataStreamInput> opening;
@@ -259,7 +259,7 @@ final class DataStreamConnection {
         private boolean closed;
 
         /** Creates the answer to a request. The request is sent when {@code opening} completes. Closing the answer before that cancels {@code opening}. */
-        StreamAnswer(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
+        StreamResponse(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
             this.opening = opening;
             this.connectTimeout = connectTimeout;
             this.begunNanos = System.nanoTime();
@@ -366,7 +366,7 @@ final class DataStreamConnection {
                     }
                 });
             }
-            letGo();
+            release();
         }
 
         /** A reply. Closing it releases its memory. */

@@ -40,19 +40,19 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
     private final Map<GroupId, FileServer> servers = new ConcurrentHashMap<>();
     private final DataStreamApi.@Nullable Resolver next;
     private final ServeCapacity capacity;
-    private final Executor answering;
+    private final Executor responders;
 
     /**
      * Creates a resolver without groups.
      *
      * @param next gets all other requests; null leaves them to the group's own state machine, as Ratis does
      * @param capacity the shared capacity of the servers that will be added
-     * @param answering runs answers, which block. If it refuses one, the answer runs on Ratis's request thread
+     * @param responders runs answers, which block. If it refuses one, the answer runs on Ratis's request thread
      */
-    public DataStreamServing(DataStreamApi.@Nullable Resolver next, ServeCapacity capacity, Executor answering) {
+    public DataStreamServing(DataStreamApi.@Nullable Resolver next, ServeCapacity capacity, Executor responders) {
         this.next = next;
         this.capacity = capacity;
-        this.answering = answering;
+        this.responders = responders;
     }
 
     /** Lets {@code server} answer for {@code group} from now on. */
@@ -73,19 +73,19 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
                 message != null && ServerSessions.isOurs(message.getContent().asReadOnlyByteBuffer());
         FileServer server = servers.get(new GroupId(request.getRaftGroupId().getUuid()));
         if (ours && server != null) {
-            return (content, stream) -> answer(() -> transfer(server, content, stream));
+            return (content, stream) -> respond(() -> transfer(server, content, stream));
         }
         DataStreamApi others = next == null ? null : next.resolve(request);
-        return ours && others == null ? (content, stream) -> answer(() -> endAtOnce(stream)) : others;
+        return ours && others == null ? (content, stream) -> respond(() -> endAtOnce(stream)) : others;
     }
 
     /** Ratis does nothing after {@code transferTo} has returned, so the stream may be written and closed later. */
-    private long answer(Runnable answer) {
+    private long respond(Runnable response) {
         try {
-            answering.execute(answer);
+            responders.execute(response);
         } catch (RejectedExecutionException | OutOfMemoryError e) {
             // All threads are busy, the plugin is closed, or the process cannot create another thread.
-            answer.run();
+            response.run();
         }
         return 0;
     }

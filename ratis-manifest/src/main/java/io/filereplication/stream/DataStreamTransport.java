@@ -74,16 +74,16 @@ public final class DataStreamTransport implements PeerTransport {
     }
 
     @Override
-    public Answer send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
+    public Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
             throws FetchException, InterruptedException {
-        Answer answer = connection(peer, lane).send(request, connectTimeout);
+        Response response = connection(peer, lane).send(request, connectTimeout);
         // Another answer may have broken the connection after it was found usable. A new connection may still work.
-        answer = answer == null ? connection(peer, lane).send(request, connectTimeout) : answer;
-        if (answer == null) {
+        response = response == null ? connection(peer, lane).send(request, connectTimeout) : response;
+        if (response == null) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE, "Connections to " + peer + " break as soon as they are open");
         }
-        return answer;
+        return response;
     }
 
     private DataStreamConnection connection(NodeId peer, Lane lane) throws FetchException {

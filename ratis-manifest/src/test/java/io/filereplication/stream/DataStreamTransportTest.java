@@ -81,7 +81,7 @@ class DataStreamTransportTest {
             return 0;
         });
 
-        try (PeerTransport.Answer answer = transport().send(PEER, Lane.SMALL, bytes("question"), CONNECT)) {
+        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("question"), CONNECT)) {
             assertThat(text(answer)).isEqualTo("question");
             try (PeerTransport.Packet packet = answer.next(LONG)) {
                 assertThat(packet.buffers().stream()
@@ -105,7 +105,7 @@ class DataStreamTransportTest {
             stream.close();
             return 0;
         });
-        try (PeerTransport.Answer answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             assertThat(text(answer)).isEqualTo("answer");
         }
         assertThat(NetUtils.createSocketAddr(peer.getDataStreamAddress()).getAddress())
@@ -124,7 +124,7 @@ class DataStreamTransportTest {
                 .setDataStreamAddress("127.0.0.1:" + balancer.getLocalPort())
                 .build();
 
-        try (PeerTransport.Answer answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             try (Socket accepted = balancer.accept()) {
                 assertThat(accepted.getInputStream().read()).isNotNegative();
             }
@@ -147,8 +147,8 @@ class DataStreamTransportTest {
         });
         DataStreamTransport transport = transport();
 
-        try (PeerTransport.Answer first = transport.send(PEER, Lane.SMALL, bytes("1"), CONNECT);
-                PeerTransport.Answer second = transport.send(PEER, Lane.SMALL, bytes("2"), CONNECT)) {
+        try (PeerTransport.Response first = transport.send(PEER, Lane.SMALL, bytes("1"), CONNECT);
+                PeerTransport.Response second = transport.send(PEER, Lane.SMALL, bytes("2"), CONNECT)) {
             assertThat(text(second)).isEqualTo("2");
             assertThat(text(first)).isEqualTo("1");
         }
@@ -162,7 +162,7 @@ class DataStreamTransportTest {
             return 0;
         });
 
-        try (PeerTransport.Answer answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             assertThat(answer.next(Duration.ofMillis(10))).isNull();
             assertThatThrownBy(() -> answer.next(LONG)).isInstanceOf(SilentPeerException.class);
         } finally {
@@ -173,7 +173,7 @@ class DataStreamTransportTest {
     @Test
     void connectsAgainAfterThePeerWasNotThere() throws Exception {
         DataStreamTransport transport = transport();
-        try (PeerTransport.Answer answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             assertThatThrownBy(() -> answer.next(LONG))
                     .isInstanceOfSatisfying(
                             FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
@@ -187,7 +187,7 @@ class DataStreamTransportTest {
             return 0;
         });
 
-        try (PeerTransport.Answer answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             assertThat(text(answer)).isEqualTo("here");
         }
     }
@@ -200,8 +200,8 @@ class DataStreamTransportTest {
                 FullQueue queue = FullQueue.of(deaf)) {
             DataStreamTransport transport = transport();
             Duration little = Duration.ofMillis(300);
-            try (PeerTransport.Answer patient = transport.send(PEER, Lane.SMALL, bytes("1"), CONNECT);
-                    PeerTransport.Answer impatient = transport.send(PEER, Lane.SMALL, bytes("2"), little)) {
+            try (PeerTransport.Response patient = transport.send(PEER, Lane.SMALL, bytes("1"), CONNECT);
+                    PeerTransport.Response impatient = transport.send(PEER, Lane.SMALL, bytes("2"), little)) {
                 assertThat(patient.next(Duration.ofMillis(1)))
                         .as("no answer yet")
                         .isNull();
@@ -251,13 +251,13 @@ class DataStreamTransportTest {
                 new ServerSocket(port(peer.getDataStreamAddress()), 5, InetAddress.getLoopbackAddress())) {
             server.setSoTimeout((int) LONG.toMillis());
             DataStreamTransport transport = transport();
-            PeerTransport.Answer closed = transport.send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
+            PeerTransport.Response closed = transport.send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
             try (Socket first = server.accept()) {
                 first.setSoTimeout((int) LONG.toMillis());
                 readUntil(first, "the first");
                 closed.close();
-                PeerTransport.Answer other = transport.send(PEER, Lane.SMALL, bytes("the second"), CONNECT);
-                PeerTransport.Answer rejected = transport.send(PEER, Lane.SMALL, bytes("the third"), CONNECT);
+                PeerTransport.Response other = transport.send(PEER, Lane.SMALL, bytes("the second"), CONNECT);
+                PeerTransport.Response rejected = transport.send(PEER, Lane.SMALL, bytes("the third"), CONNECT);
                 readUntil(first, "the second");
                 readUntil(first, "the third");
                 assertThat(other.next(Duration.ofMillis(1))).isNull();
@@ -274,7 +274,7 @@ class DataStreamTransportTest {
                         .hasMessageContaining("was closed");
                 other.close();
             }
-            PeerTransport.Answer again = transport.send(PEER, Lane.SMALL, bytes("the fourth"), CONNECT);
+            PeerTransport.Response again = transport.send(PEER, Lane.SMALL, bytes("the fourth"), CONNECT);
             try (Socket second = server.accept()) {
                 second.setSoTimeout((int) LONG.toMillis());
                 readUntil(second, "the fourth");
@@ -392,7 +392,7 @@ class DataStreamTransportTest {
         assertThat(stream.write(message)).isEqualTo(message.remaining());
     }
 
-    private static String text(PeerTransport.Answer answer) throws FetchException, InterruptedException {
+    private static String text(PeerTransport.Response answer) throws FetchException, InterruptedException {
         try (PeerTransport.Packet packet = answer.next(LONG)) {
             return StandardCharsets.UTF_8.decode(packet.buffers().get(0)).toString();
         }

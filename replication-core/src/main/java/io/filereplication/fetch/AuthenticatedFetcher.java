@@ -9,11 +9,11 @@ import io.filereplication.SnapshotOffer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
-import io.filereplication.wire.AnswerMessage;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
+import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.util.List;
@@ -85,7 +85,7 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
             FetchException end = end(peer, run);
             List<FetchOutcome> outcomes =
                     files.stream().map(file -> file.outcomeOr(end)).toList();
-            judge(peer, run.wasAnswered(), items, outcomes);
+            judge(peer, run.hasResponded(), items, outcomes);
             return outcomes;
         }
     }
@@ -101,15 +101,15 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
     }
 
     /** Updates the health of the peer from these outcomes. Failures of this node's disk and cancellations say nothing about the peer. */
-    private void judge(NodeId peer, boolean answered, List<FetchItem> items, List<FetchOutcome> outcomes) {
-        FetchException refusedProof = null;
+    private void judge(NodeId peer, boolean responded, List<FetchItem> items, List<FetchOutcome> outcomes) {
+        FetchException failedAuthentication = null;
         FetchException failed = null;
         boolean busy = false;
         for (int i = 0; i < items.size(); i++) {
             if (outcomes.get(i) instanceof FetchOutcome.Failed failure) {
                 FetchException reason = failure.reason();
                 if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
-                    refusedProof = reason;
+                    failedAuthentication = reason;
                 } else if (reason.kind() == FetchException.Kind.UNREACHABLE
                         || reason.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
                     failed = reason;
@@ -120,25 +120,25 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
                 }
             }
         }
-        if (refusedProof != null) {
-            health.refusedProof(peer);
-            news.proofFailed(peer, String.valueOf(refusedProof.getMessage()));
+        if (failedAuthentication != null) {
+            health.failedAuthentication(peer);
+            news.proofFailed(peer, String.valueOf(failedAuthentication.getMessage()));
         } else if (failed != null) {
             health.failed(peer);
             news.unreachable(peer, String.valueOf(failed.getMessage()));
         } else if (busy) {
             health.wasBusy(peer);
-        } else if (answered) {
-            health.answered(peer);
-            news.answered(peer);
+        } else if (responded) {
+            health.responded(peer);
+            news.responded(peer);
         }
     }
 
     @Override
     public void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException {
         try {
-            AnswerMessage heard = ask(peer, session -> session.request(List.of(WantedRange.badCopy(entry))));
-            LOG.debug("{} was asked to check its copy of {} and answered: {}", peer, entry.version(), heard);
+            ResponseMessage reply = call(peer, session -> session.request(List.of(WantedRange.badCopy(entry))));
+            LOG.debug("{} was asked to check its copy of {} and answered: {}", peer, entry.version(), reply);
         } catch (FetchException e) {
             log.failure(
                     LOG, "cannot tell {} to check its corrupt copy of {}: {}", peer, entry.version(), e.getMessage());
@@ -147,21 +147,21 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
 
     @Override
     public List<HoldAnswer> hold(NodeId peer, List<FileToHold> files) throws FetchException, InterruptedException {
-        AnswerMessage heard = askForOneMessage(peer, session -> session.hold(files));
-        if (heard instanceof AnswerMessage.Held held) {
+        ResponseMessage reply = callAndRecordFailure(peer, session -> session.hold(files));
+        if (reply instanceof ResponseMessage.Held held) {
             return held.files();
         }
-        throw refused(peer, "to hold " + files.size() + " files", heard);
+        throw rejected(peer, "to hold " + files.size() + " files", reply);
     }
 
     @Override
     public List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId needed)
             throws FetchException, InterruptedException {
-        AnswerMessage heard = askForOneMessage(peer, session -> session.snapshots(needed));
-        if (heard instanceof AnswerMessage.Offered offered) {
+        ResponseMessage reply = callAndRecordFailure(peer, session -> session.snapshots(needed));
+        if (reply instanceof ResponseMessage.Offered offered) {
             return offered.snapshots();
         }
-        throw refused(peer, "to name its snapshots", heard);
+        throw rejected(peer, "to name its snapshots", reply);
     }
 
     /** Returns if the peer proves the secret, which this node does, too. It need not be a member. */
@@ -169,15 +169,15 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
         sessions.session(peer, new Waiting(scheduler, () -> closed));
     }
 
-    private static FetchException refused(NodeId peer, String what, AnswerMessage heard) {
-        return Failures.refused(peer, what, heard instanceof AnswerMessage.AllRefused all ? all.code() : null);
+    private static FetchException rejected(NodeId peer, String what, ResponseMessage reply) {
+        return Failures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
     }
 
     /** Sends a request whose whole answer is one message. */
-    private AnswerMessage askForOneMessage(NodeId peer, Function<ClientSession, ClientSession.Request> made)
+    private ResponseMessage callAndRecordFailure(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
         try {
-            return ask(peer, made);
+            return call(peer, made);
         } catch (FetchException e) {
             if (e.kind() == FetchException.Kind.UNREACHABLE) {
                 health.failed(peer);
@@ -187,38 +187,38 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
     }
 
     /** Sends one request, and returns the first message of its answer. */
-    private AnswerMessage ask(NodeId peer, Function<ClientSession, ClientSession.Request> made)
+    private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
         Waiting waiting = new Waiting(scheduler, () -> closed);
         try {
             try {
-                return ask(peer, made, waiting);
+                return call(peer, made, waiting);
             } catch (WireException e) {
-                if (e.kind() != WireException.Kind.SESSION_REFUSED) {
+                if (e.kind() != WireException.Kind.SESSION_REJECTED) {
                     throw e;
                 }
                 // The peer may have restarted, for example. The second try opens a new session.
-                return ask(peer, made, waiting);
+                return call(peer, made, waiting);
             }
         } catch (WireException e) {
             throw Failures.broken(peer, e);
         }
     }
 
-    private AnswerMessage ask(NodeId peer, Function<ClientSession, ClientSession.Request> made, Waiting waiting)
+    private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made, Waiting waiting)
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);
         ClientSession.Request request = made.apply(session);
-        try (PeerTransport.Answer answer =
+        try (PeerTransport.Response response =
                 transport.send(peer, Lane.SMALL, request.message(), config.connectTimeout())) {
             try (PeerTransport.Packet packet =
-                    waiting.next(answer, config.acknowledgementTimeout().toNanos())) {
+                    waiting.next(response, config.acknowledgementTimeout().toNanos())) {
                 if (packet == null) {
                     throw new SilentPeerException(peer + " was silent for " + config.acknowledgementTimeout());
                 }
-                return request.answer().next(new PacketReader(packet.buffers()));
+                return request.response().next(new PacketReader(packet.buffers()));
             } catch (WireException e) {
-                sessions.failed(peer, session, answer, e);
+                sessions.failed(peer, session, response, e);
                 throw e;
             } catch (SilentPeerException e) {
                 sessions.doubt(peer, session);

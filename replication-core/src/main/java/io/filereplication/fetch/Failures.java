@@ -10,7 +10,7 @@ final class Failures {
     private Failures() {}
 
     /** The failure for a refusal by the peer. {@code what} was refused; {@code code} is null if this build does not know the code. */
-    static FetchException refused(NodeId peer, Object what, @Nullable RefusalCode code) {
+    static FetchException rejected(NodeId peer, Object what, @Nullable RefusalCode code) {
         if (code == null) {
             return new FetchException(
                     FetchException.Kind.UNREACHABLE,
@@ -32,9 +32,9 @@ final class Failures {
     static FetchException broken(NodeId peer, WireException e) {
         FetchException.Kind kind = switch (e.kind()) {
             case MALFORMED -> FetchException.Kind.UNREACHABLE;
-            case FORGED, SESSION_REFUSED -> FetchException.Kind.AUTHENTICATION;
+            case FORGED, SESSION_REJECTED -> FetchException.Kind.AUTHENTICATION;
             case NO_COMMON_VERSION -> FetchException.Kind.UNSUPPORTED_VERSION;
-            case NO_ROOM -> FetchException.Kind.BUSY;
+            case TOO_MANY_SESSIONS -> FetchException.Kind.BUSY;
         };
         return new FetchException(kind, peer + ": " + e.getMessage(), e);
     }

@@ -2,11 +2,11 @@ package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
 import io.filereplication.time.BandwidthLimits;
-import io.filereplication.wire.AnswerMessage;
-import io.filereplication.wire.AnswerReader;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.ResponseMessage;
+import io.filereplication.wire.ResponseReader;
 import io.filereplication.wire.WireException;
 import java.time.Duration;
 import java.util.List;
@@ -22,7 +22,7 @@ final class FetchRun implements AutoCloseable {
     /** How many times in a row a request is repeated because the peer is busy. */
     private static final int MAX_REPEATS = 8;
 
-    private static final int MAX_REFUSED_SESSIONS = 2;
+    private static final int MAX_REJECTED_SESSIONS = 2;
     private static final Duration BUSY_PAUSE = Duration.ofMillis(250);
 
     private final NodeId peer;
@@ -38,17 +38,17 @@ final class FetchRun implements AutoCloseable {
     /** The time spent waiting for the peer since its last useful message. */
     private long waitedNanos;
 
-    private int refusedSessions;
-    private int refusedPlaces;
-    private boolean answered;
+    private int rejectedSessions;
+    private int busyRejections;
+    private boolean responded;
 
     /** An open request: its ranges, its session, and the reader of its answer. */
     private record InFlight(
-            RangePlan.Step step, ClientSession session, AnswerReader reader, PeerTransport.Answer answer)
+            RangePlan.Step step, ClientSession session, ResponseReader reader, PeerTransport.Response response)
             implements AutoCloseable {
         @Override
         public void close() {
-            answer.close();
+            response.close();
         }
     }
 
@@ -102,9 +102,9 @@ final class FetchRun implements AutoCloseable {
         waiting.check();
         ClientSession session = sessions.session(peer, waiting);
         ClientSession.Request request = session.request(step.ranges());
-        PeerTransport.Answer answer =
+        PeerTransport.Response response =
                 transport.send(peer, Lane.of(step.bytes()), request.message(), config.connectTimeout());
-        return new InFlight(step, session, request.answer(), answer);
+        return new InFlight(step, session, request.response(), response);
     }
 
     /** Handles the whole answer. Returns false if the request must be sent again. */
@@ -115,11 +115,11 @@ final class FetchRun implements AutoCloseable {
                 try (PeerTransport.Packet packet = await(head, heard)) {
                     PacketReader messages = new PacketReader(packet.buffers());
                     while (messages.hasNext()) {
-                        AnswerMessage message = head.reader().next(messages);
+                        ResponseMessage message = head.reader().next(messages);
                         heard = true;
-                        answered = true;
-                        if (message instanceof AnswerMessage.AllRefused refused) {
-                            return refusedAll(refused.code());
+                        responded = true;
+                        if (message instanceof ResponseMessage.AllRejected rejected) {
+                            return onAllRejected(rejected.code());
                         }
                         handle(head, message);
                     }
@@ -130,8 +130,8 @@ final class FetchRun implements AutoCloseable {
             }
             return true;
         } catch (WireException e) {
-            sessions.failed(peer, head.session(), head.answer(), e);
-            if (e.kind() != WireException.Kind.SESSION_REFUSED || ++refusedSessions > MAX_REFUSED_SESSIONS) {
+            sessions.failed(peer, head.session(), head.response(), e);
+            if (e.kind() != WireException.Kind.SESSION_REJECTED || ++rejectedSessions > MAX_REJECTED_SESSIONS) {
                 throw Failures.broken(peer, e);
             }
             return false;
@@ -148,7 +148,7 @@ final class FetchRun implements AutoCloseable {
         Duration silence = heard ? config.silenceLimit() : config.acknowledgementTimeout();
         long begun = waiting.nanoTime();
         long limit = Math.min(silence.toNanos(), config.progressTimeout().toNanos() - waitedNanos);
-        PeerTransport.Packet packet = waiting.next(head.answer(), limit);
+        PeerTransport.Packet packet = waiting.next(head.response(), limit);
         waitedNanos += waiting.nanoTime() - begun;
         if (packet != null) {
             return packet;
@@ -160,16 +160,16 @@ final class FetchRun implements AutoCloseable {
         throw new SilentPeerException(peer + " was silent for " + silence);
     }
 
-    private void handle(InFlight head, AnswerMessage message) throws FetchException, InterruptedException {
-        if (message instanceof AnswerMessage.Acknowledged acknowledged) {
+    private void handle(InFlight head, ResponseMessage message) throws FetchException, InterruptedException {
+        if (message instanceof ResponseMessage.Acknowledged acknowledged) {
             progress();
             head.step().files().get(acknowledged.item()).acknowledged(acknowledged.prefix());
-            askAhead();
-        } else if (message instanceof AnswerMessage.Refused refused) {
+            requestAhead();
+        } else if (message instanceof ResponseMessage.Rejected rejected) {
             progress();
-            FileReception file = head.step().files().get(refused.item());
-            file.failed(Failures.refused(peer, file.entry().version(), refused.code()));
-        } else if (message instanceof AnswerMessage.Frame frame) {
+            FileReception file = head.step().files().get(rejected.item());
+            file.failed(Failures.rejected(peer, file.entry().version(), rejected.code()));
+        } else if (message instanceof ResponseMessage.Frame frame) {
             progress();
             FileReception file = head.step().files().get(frame.item());
             file.pollCancelled();
@@ -180,11 +180,11 @@ final class FetchRun implements AutoCloseable {
 
     private void progress() {
         waitedNanos = 0;
-        refusedSessions = 0;
-        refusedPlaces = 0;
+        rejectedSessions = 0;
+        busyRejections = 0;
     }
 
-    private void askAhead() throws FetchException, InterruptedException {
+    private void requestAhead() throws FetchException, InterruptedException {
         if (ahead == null) {
             RangePlan.Step step = plan.next();
             ahead = step == null ? null : send(step);
@@ -192,12 +192,12 @@ final class FetchRun implements AutoCloseable {
     }
 
     /** Decides what a refusal of the whole request means. If the peer was serving this fetch a moment ago and is busy now, the request is repeated. */
-    private boolean refusedAll(@Nullable RefusalCode code) throws FetchException, InterruptedException {
+    private boolean onAllRejected(@Nullable RefusalCode code) throws FetchException, InterruptedException {
         boolean begun = files.stream().anyMatch(FileReception::hasReceived);
-        if (code != RefusalCode.BUSY || !begun || ++refusedPlaces > MAX_REPEATS) {
-            throw Failures.refused(peer, "the request", code);
+        if (code != RefusalCode.BUSY || !begun || ++busyRejections > MAX_REPEATS) {
+            throw Failures.rejected(peer, "the request", code);
         }
-        if (refusedPlaces > 1) {
+        if (busyRejections > 1) {
             waiting.sleep(BUSY_PAUSE);
         }
         return false;
@@ -219,8 +219,8 @@ final class FetchRun implements AutoCloseable {
     }
 
     /** Returns true if the peer sent an authentic answer. */
-    boolean wasAnswered() {
-        return answered;
+    boolean hasResponded() {
+        return responded;
     }
 
     @Override

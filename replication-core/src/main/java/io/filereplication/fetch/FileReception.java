@@ -4,8 +4,8 @@ import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.wire.AnswerMessage;
 import io.filereplication.wire.Protocol;
+import io.filereplication.wire.ResponseMessage;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
@@ -97,7 +97,7 @@ final class FileReception {
     }
 
     /** Handles the bytes of an authentic frame. The frame must begin where the last one ended. */
-    void frame(AnswerMessage.Frame frame) {
+    void frame(ResponseMessage.Frame frame) {
         if (isOver()) {
             return;
         }

@@ -43,7 +43,7 @@ public final class PeerHealth {
     }
 
     /** The peer sent an authentic answer. */
-    public synchronized void answered(NodeId peer) {
+    public synchronized void responded(NodeId peer) {
         peers.remove(peer);
     }
 
@@ -61,7 +61,7 @@ public final class PeerHealth {
     }
 
     /** The peer or this node failed to prove the secret. */
-    public void refusedProof(NodeId peer) {
+    public void failedAuthentication(NodeId peer) {
         saw(peer, Condition.RESTING, REST_NANOS);
     }
 

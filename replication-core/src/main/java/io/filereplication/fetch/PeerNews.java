@@ -46,7 +46,7 @@ final class PeerNews {
         }
     }
 
-    void answered(NodeId peer) {
+    void responded(NodeId peer) {
         if (wasBad(peer)) {
             log.info(LOG, "{} answers again", peer);
         }

@@ -32,7 +32,7 @@ final class PeerSessions {
     private static final Logger LOG = LoggerFactory.getLogger(PeerSessions.class);
 
     private static final long HELLO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
-    private static final long LOOK_AGAIN_NANOS = Duration.ofMillis(10).toNanos();
+    private static final long POLL_INTERVAL_NANOS = Duration.ofMillis(10).toNanos();
     /** The pause after a failed handshake while the old session is still usable. */
     static final Duration RENEWAL_PAUSE = Duration.ofMinutes(1);
     /** The largest age of a session that could not be renewed. A server keeps a session for an hour. */
@@ -42,7 +42,7 @@ final class PeerSessions {
     /** The largest number of requests in a session that could not be renewed. A server accepts twice as many. */
     private static final long MAX_REQUESTS = 2_000_000;
 
-    private static final int LONGER_THAN_HELLO_ANSWERS = 1_024;
+    private static final int LONGER_THAN_HELLO_RESPONSES = 1_024;
 
     private final Credentials credentials;
     private final PeerTransport transport;
@@ -107,22 +107,22 @@ final class PeerSessions {
     }
 
     /** An answer in this session ended with {@code e}. */
-    void failed(NodeId server, ClientSession session, PeerTransport.Answer answer, WireException e) {
-        if (e.kind() == WireException.Kind.SESSION_REFUSED) {
+    void failed(NodeId server, ClientSession session, PeerTransport.Response response, WireException e) {
+        if (e.kind() == WireException.Kind.SESSION_REJECTED) {
             forget(server, session);
         } else {
-            reject(answer, e);
+            reject(response, e);
         }
     }
 
-    /** Counts the message that caused {@code e} and closes the connection of {@code answer}. Does nothing for errors that an honest peer can cause. */
-    private void reject(PeerTransport.Answer answer, WireException e) {
+    /** Counts the message that caused {@code e} and closes the connection of {@code response}. Does nothing for errors that an honest peer can cause. */
+    private void reject(PeerTransport.Response response, WireException e) {
         if (e.kind() == WireException.Kind.FORGED || e.kind() == WireException.Kind.MALFORMED) {
             LongAdder count = rejections.get(e.proofFailure());
             if (count != null) {
                 count.increment();
             }
-            answer.reject();
+            response.reject();
         }
     }
 
@@ -134,10 +134,10 @@ final class PeerSessions {
     }
 
     /** The peer refused this session. Drops it, unless a newer one has replaced it. */
-    private void forget(NodeId server, ClientSession refused) {
+    private void forget(NodeId server, ClientSession rejected) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         synchronized (peer) {
-            if (peer.session == refused) {
+            if (peer.session == rejected) {
                 peer.session = null;
             }
         }
@@ -148,10 +148,10 @@ final class PeerSessions {
      * session may stay silent instead of refusing it. The peer reserves room for handshakes, so if it does not answer a handshake either,
      * the session may still be good.
      */
-    void doubt(NodeId server, ClientSession unanswered) {
+    void doubt(NodeId server, ClientSession timedOut) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         synchronized (peer) {
-            peer.inDoubt |= peer.session == unanswered;
+            peer.inDoubt |= peer.session == timedOut;
         }
     }
 
@@ -195,17 +195,17 @@ final class PeerSessions {
 
     private ClientSession sayHello(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
-        try (PeerTransport.Answer answer =
+        try (PeerTransport.Response response =
                 transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout())) {
             try (PeerTransport.Packet packet =
-                    waiting.next(answer, config.acknowledgementTimeout().toNanos())) {
+                    waiting.next(response, config.acknowledgementTimeout().toNanos())) {
                 if (packet == null) {
                     throw new SilentPeerException(
                             server + " did not answer the handshake within " + config.acknowledgementTimeout());
                 }
                 return handshake.complete(joined(packet));
             } catch (WireException e) {
-                reject(answer, e);
+                reject(response, e);
                 throw Failures.broken(server, e);
             }
         }
@@ -213,11 +213,11 @@ final class PeerSessions {
 
     /** Joins the parts of a packet. An oversized packet is cut, but stays too long to be accepted. */
     private static ByteBuffer joined(PeerTransport.Packet packet) {
-        ByteBuffer whole = ByteBuffer.allocate(LONGER_THAN_HELLO_ANSWERS);
+        ByteBuffer joined = ByteBuffer.allocate(LONGER_THAN_HELLO_RESPONSES);
         for (ByteBuffer part : packet.buffers()) {
-            whole.put(part.slice(part.position(), Math.min(part.remaining(), whole.remaining())));
+            joined.put(part.slice(part.position(), Math.min(part.remaining(), joined.remaining())));
         }
-        return whole.flip();
+        return joined.flip();
     }
 
     /** The state of one peer; guarded by itself. */
@@ -232,13 +232,13 @@ final class PeerSessions {
         private @Nullable FetchException failure;
 
         private boolean saidHello;
-        private boolean waitingForAnswer;
+        private boolean awaitingResponse;
         private long helloNanos;
 
         /** The time to wait before the next handshake. Throws the failure of the last handshake while that still applies. */
         private long nanosToNextHello(long now) throws FetchException {
-            if (waitingForAnswer) {
-                return LOOK_AGAIN_NANOS;
+            if (awaitingResponse) {
+                return POLL_INTERVAL_NANOS;
             }
             long left = saidHello ? HELLO_INTERVAL_NANOS - (now - helloNanos) : 0;
             if (left > 0 && failure != null) {
@@ -250,17 +250,17 @@ final class PeerSessions {
         /** Returns true if a handshake may start while the old session is still usable. */
         private boolean mayRenew(long now) {
             long pause = failure == null ? HELLO_INTERVAL_NANOS : RENEWAL_PAUSE.toNanos();
-            return !waitingForAnswer && (!saidHello || now - helloNanos >= pause);
+            return !awaitingResponse && (!saidHello || now - helloNanos >= pause);
         }
 
         private void begin(long now) {
-            waitingForAnswer = true;
+            awaitingResponse = true;
             saidHello = true;
             helloNanos = now;
         }
 
         private void end(@Nullable ClientSession opened, @Nullable FetchException failed) {
-            waitingForAnswer = false;
+            awaitingResponse = false;
             failure = failed;
             if (opened != null) {
                 session = opened;

@@ -19,7 +19,7 @@ public interface PeerTransport extends AutoCloseable {
      *
      * @throws FetchException if the peer certainly cannot be reached, for example because it has no address
      */
-    Answer send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
+    Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
             throws FetchException, InterruptedException;
 
     /** Closes all connections, which ends all open answers. Idempotent. */
@@ -27,7 +27,7 @@ public interface PeerTransport extends AutoCloseable {
     void close();
 
     /** The messages of one answer. Used by one thread. */
-    interface Answer extends AutoCloseable {
+    interface Response extends AutoCloseable {
         /**
          * The next message; null if none came within {@code timeout}.
          *

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class RangePlan {
     /** Half of what a server would send for one request. Unread bytes stay in network buffers, which may be twice as large as their content. */
-    static final int MAX_REQUEST_BYTES = Protocol.MAX_ANSWER_BYTES / 2;
+    static final int MAX_REQUEST_BYTES = Protocol.MAX_RESPONSE_BYTES / 2;
 
     private final List<FileReception> files;
     private int current;
@@ -35,7 +35,7 @@ final class RangePlan {
     Step next() {
         List<WantedRange> ranges = new ArrayList<>();
         List<FileReception> targets = new ArrayList<>();
-        long room = MAX_REQUEST_BYTES;
+        long budget = MAX_REQUEST_BYTES;
         while (current < files.size() && ranges.size() < Protocol.MAX_ITEMS) {
             FileReception file = files.get(current);
             if (file.isOver()) {
@@ -44,13 +44,13 @@ final class RangePlan {
             }
             planned = planned < 0 ? file.position() : planned;
             long missing = file.entry().sizeBytes() - planned;
-            long length = missing <= room ? missing : room - room % Protocol.CHUNK_BYTES;
+            long length = missing <= budget ? missing : budget - budget % Protocol.CHUNK_BYTES;
             if (length == 0) {
                 break;
             }
             ranges.add(WantedRange.of(file.entry(), planned, length));
             targets.add(file);
-            room -= length;
+            budget -= length;
             planned += length;
             if (length == missing) {
                 advance();

@@ -42,13 +42,13 @@ final class Waiting {
         check();
     }
 
-    /** The next packet of {@code answer}; null if none came within {@code nanos}. */
-    PeerTransport.@Nullable Packet next(PeerTransport.Answer answer, long nanos)
+    /** The next packet of {@code response}; null if none came within {@code nanos}. */
+    PeerTransport.@Nullable Packet next(PeerTransport.Response response, long nanos)
             throws FetchException, InterruptedException {
         long until = nanoTime() + nanos;
         for (long left = nanos; left > 0; left = until - nanoTime()) {
             check();
-            PeerTransport.Packet packet = answer.next(Duration.ofNanos(Math.min(left, SLICE.toNanos())));
+            PeerTransport.Packet packet = response.next(Duration.ofNanos(Math.min(left, SLICE.toNanos())));
             if (packet != null) {
                 return packet;
             }

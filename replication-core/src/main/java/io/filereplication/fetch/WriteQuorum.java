@@ -37,9 +37,9 @@ import org.slf4j.LoggerFactory;
  */
 public final class WriteQuorum {
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
-    private static final int REQUESTS_PER_QUEUE = 2;
+    private static final int MAX_BATCHES_PER_QUEUE = 2;
     /** Leaves a request to each queue, and one of the member's four permits to other groups. */
-    private static final int REQUESTS_PER_MEMBER = 3;
+    private static final int MAX_BATCHES_PER_MEMBER = 3;
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
@@ -55,7 +55,7 @@ public final class WriteQuorum {
     private final Peers peers;
     private final PeerResolver order;
     private final Scheduler scheduler;
-    private final Duration patience;
+    private final Duration progressTimeout;
     private final NodeLog log;
     private final Map<NodeId, Member> members = new HashMap<>();
 
@@ -71,7 +71,7 @@ public final class WriteQuorum {
      *
      * @param self this node, which holds the files that it puts
      * @param scheduler its workers wait for the members' answers, up to three workers for each member
-     * @param patience a member that makes no progress for this long no longer counts as a possible holder
+     * @param progressTimeout a member that makes no progress for this long no longer counts as a possible holder
      */
     public WriteQuorum(
             NodeId self,
@@ -80,7 +80,7 @@ public final class WriteQuorum {
             Peers peers,
             PeerHealth health,
             Scheduler scheduler,
-            Duration patience,
+            Duration progressTimeout,
             NodeLog log) {
         this.self = self;
         this.log = log;
@@ -89,7 +89,7 @@ public final class WriteQuorum {
         this.peers = peers;
         this.order = new OriginFirstResolver(self, membership, health);
         this.scheduler = scheduler;
-        this.patience = patience;
+        this.progressTimeout = progressTimeout;
     }
 
     /** One call of {@link #hold}: some files and the number of holders that each needs. */
@@ -119,7 +119,7 @@ public final class WriteQuorum {
         /** Voters that were not asked yet. */
         final Deque<NodeId> next = new ArrayDeque<>();
 
-        final List<Question> asked = new ArrayList<>();
+        final List<HoldRequest> requests = new ArrayList<>();
         final Set<NodeId> holders = new HashSet<>();
 
         Wanted(Call call, FileToHold file) {
@@ -133,7 +133,7 @@ public final class WriteQuorum {
     }
 
     /** The question whether one member holds one file. */
-    private static final class Question {
+    private static final class HoldRequest {
         final Wanted wanted;
         final Member member;
         final boolean isVoter;
@@ -147,9 +147,9 @@ public final class WriteQuorum {
         /** True if another voter was asked instead. */
         boolean isReplaced;
         /** True if the member will never hold the file. */
-        boolean isRefused;
+        boolean isRejected;
 
-        Question(Wanted wanted, Member member, boolean isVoter, long now) {
+        HoldRequest(Wanted wanted, Member member, boolean isVoter, long now) {
             this.wanted = wanted;
             this.member = member;
             this.isVoter = isVoter;
@@ -158,15 +158,15 @@ public final class WriteQuorum {
     }
 
     /** Questions that wait for a request, and the number of requests in flight. */
-    private static final class Questions {
-        final Deque<Question> waiting = new ArrayDeque<>();
-        int requests;
+    private static final class RequestQueue {
+        final Deque<HoldRequest> waiting = new ArrayDeque<>();
+        int batches;
     }
 
     private static final class Member {
         final NodeId id;
-        final Questions single = new Questions();
-        final Questions bulk = new Questions();
+        final RequestQueue single = new RequestQueue();
+        final RequestQueue bulk = new RequestQueue();
         /** The last progress of any file. */
         long progressNanos;
 
@@ -221,130 +221,132 @@ public final class WriteQuorum {
                 .forEach(wanted.next::add);
         boolean isSmall = wanted.file.sizeBytes() <= Fetcher.SMALL_FILE_BYTES;
         for (int left = isSmall ? wanted.next.size() : wanted.call.needed; left > 0; left--) {
-            askNext(wanted);
+            requestNextVoter(wanted);
         }
         if (isSmall) {
-            others.stream().filter(other -> !voters.contains(other)).forEach(other -> ask(wanted, other, false));
+            others.stream()
+                    .filter(other -> !voters.contains(other))
+                    .forEach(other -> requestHold(wanted, other, false));
         }
     }
 
-    private void askNext(Wanted wanted) {
+    private void requestNextVoter(Wanted wanted) {
         NodeId voter = wanted.next.poll();
         if (voter != null) {
-            ask(wanted, voter, true);
+            requestHold(wanted, voter, true);
         }
     }
 
-    private void ask(Wanted wanted, NodeId id, boolean isVoter) {
+    private void requestHold(Wanted wanted, NodeId id, boolean isVoter) {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
-        Question question = new Question(wanted, member, isVoter, scheduler.nanoTime());
-        wanted.asked.add(question);
-        enqueue(question);
+        HoldRequest request = new HoldRequest(wanted, member, isVoter, scheduler.nanoTime());
+        wanted.requests.add(request);
+        enqueue(request);
     }
 
-    private void enqueue(Question question) {
-        Questions queue = question.wanted.call.isBulk ? question.member.bulk : question.member.single;
+    private void enqueue(HoldRequest request) {
+        RequestQueue queue = request.wanted.call.isBulk ? request.member.bulk : request.member.single;
         if (queue.waiting.size() >= MANY) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }
-        queue.waiting.add(question);
-        wake(question.member, queue);
+        queue.waiting.add(request);
+        wake(request.member, queue);
     }
 
-    private void wake(Member member, Questions queue) {
-        if (member.single.requests + member.bulk.requests < REQUESTS_PER_MEMBER
-                && queue.requests < REQUESTS_PER_QUEUE
+    private void wake(Member member, RequestQueue queue) {
+        if (member.single.batches + member.bulk.batches < MAX_BATCHES_PER_MEMBER
+                && queue.batches < MAX_BATCHES_PER_QUEUE
                 && !queue.waiting.isEmpty()) {
-            queue.requests++;
-            scheduler.executeSoon(() -> request(member, queue));
+            queue.batches++;
+            scheduler.executeSoon(() -> sendBatch(member, queue));
         }
     }
 
     // One request.
 
-    private void request(Member member, Questions queue) {
-        List<Question> asked = take(queue);
+    private void sendBatch(Member member, RequestQueue queue) {
+        List<HoldRequest> requests = take(queue);
         try {
-            if (!asked.isEmpty()) {
-                List<HoldAnswer> answers = peers.hold(
+            if (!requests.isEmpty()) {
+                List<HoldAnswer> responses = peers.hold(
                         member.id,
-                        asked.stream().map(question -> question.wanted.file).toList());
-                for (int i = 0; i < asked.size(); i++) {
-                    answered(asked.get(i), answers.get(i));
+                        requests.stream().map(request -> request.wanted.file).toList());
+                for (int i = 0; i < requests.size(); i++) {
+                    onResponse(requests.get(i), responses.get(i));
                 }
             }
         } catch (FetchException e) {
-            LOG.debug("request to {} to hold {} files failed", member.id, asked.size(), e);
+            LOG.debug("request to {} to hold {} files failed", member.id, requests.size(), e);
             String reason = e.kind().documentedName().replace('_', ' ');
-            asked.forEach(question -> failed(question, reason));
+            requests.forEach(request -> failed(request, reason));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            asked.forEach(question -> failed(question, "this node is closing"));
+            requests.forEach(request -> failed(request, "this node is closing"));
         } catch (RuntimeException e) {
             log.error(LOG, "a request to {} to hold files failed unexpectedly", member.id, e);
-            asked.forEach(question -> failed(question, "an unexpected failure"));
+            requests.forEach(request -> failed(request, "an unexpected failure"));
         } finally {
             synchronized (this) {
-                queue.requests--;
+                queue.batches--;
                 wake(member, member.single);
                 wake(member, member.bulk);
             }
         }
     }
 
-    private synchronized List<Question> take(Questions queue) {
-        List<Question> taken = new ArrayList<>();
+    private synchronized List<HoldRequest> take(RequestQueue queue) {
+        List<HoldRequest> taken = new ArrayList<>();
         long bytes = 0;
         while (!queue.waiting.isEmpty()
                 && taken.size() < Protocol.MAX_HELD_FILES
-                && bytes < Protocol.MAX_ANSWER_BYTES) {
-            Question question = queue.waiting.remove();
-            if (!question.wanted.isOver()) {
-                taken.add(question);
-                bytes += question.wanted.file.sizeBytes();
+                && bytes < Protocol.MAX_RESPONSE_BYTES) {
+            HoldRequest request = queue.waiting.remove();
+            if (!request.wanted.isOver()) {
+                taken.add(request);
+                bytes += request.wanted.file.sizeBytes();
             }
         }
         return taken;
     }
 
-    private void answered(Question question, HoldAnswer answer) {
-        Wanted wanted = question.wanted;
+    private void onResponse(HoldRequest request, HoldAnswer response) {
+        Wanted wanted = request.wanted;
         boolean isDone = false;
         synchronized (this) {
-            question.isBusy = answer.state() == HoldAnswer.State.BUSY;
-            switch (answer.state()) {
+            request.isBusy = response.state() == HoldAnswer.State.BUSY;
+            switch (response.state()) {
                 case HELD -> {
-                    question.member.progressNanos = scheduler.nanoTime();
-                    if (answer.round() < wanted.call.round) {
+                    request.member.progressNanos = scheduler.nanoTime();
+                    if (response.round() < wanted.call.round) {
                         // This promise may have expired already.
-                        again(question, "its log is behind");
-                    } else if (question.isVoter) {
+                        again(request, "its log is behind");
+                    } else if (request.isVoter) {
                         boolean wasOver = wanted.isOver();
-                        wanted.holders.add(question.member.id);
+                        wanted.holders.add(request.member.id);
                         isDone = !wasOver && wanted.isOver() && --wanted.call.missing == 0;
                     }
                 }
                 case FETCHING -> {
-                    if (answer.receivedBytes() > question.received) {
-                        question.received = answer.receivedBytes();
-                        question.progressNanos = scheduler.nanoTime();
-                        question.member.progressNanos = question.progressNanos;
+                    if (response.receivedBytes() > request.received) {
+                        request.received = response.receivedBytes();
+                        request.progressNanos = scheduler.nanoTime();
+                        request.member.progressNanos = request.progressNanos;
                     }
-                    again(question, "it has " + answer.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
+                    again(request, "it has " + response.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
                 }
-                case BUSY -> again(question, "it is busy");
+                case BUSY -> again(request, "it is busy");
                 case NO_ROOM -> {
-                    again(question, "its disk has no room");
-                    replace(question);
+                    again(request, "its disk has no room");
+                    replace(request);
                 }
                 case NOT_WANTED -> {
-                    wanted.call.reasons.put(question.member.id, "its filter excludes the file");
-                    question.isRefused = true;
-                    replace(question);
+                    wanted.call.reasons.put(request.member.id, "its filter excludes the file");
+                    request.isRejected = true;
+                    replace(request);
                 }
             }
-            if (scheduler.nanoTime() - question.progressNanos >= SLOW.toNanos()) {
-                replace(question);
+            if (scheduler.nanoTime() - request.progressNanos >= SLOW.toNanos()) {
+                replace(request);
             }
         }
         if (isDone) {
@@ -354,32 +356,32 @@ public final class WriteQuorum {
         }
     }
 
-    private void failed(Question question, String why) {
+    private void failed(HoldRequest request, String why) {
         synchronized (this) {
-            question.isBusy = false;
-            question.tries = MAX_DOUBLINGS;
-            again(question, why);
-            replace(question);
+            request.isBusy = false;
+            request.tries = MAX_DOUBLINGS;
+            again(request, why);
+            replace(request);
         }
-        failIfHopeless(question.wanted);
+        failIfHopeless(request.wanted);
     }
 
-    private void again(Question question, String why) {
-        question.wanted.call.reasons.put(question.member.id, why);
-        Duration pause = FIRST_PAUSE.multipliedBy(1L << Math.min(MAX_DOUBLINGS, question.tries++));
+    private void again(HoldRequest request, String why) {
+        request.wanted.call.reasons.put(request.member.id, why);
+        Duration pause = FIRST_PAUSE.multipliedBy(1L << Math.min(MAX_DOUBLINGS, request.tries++));
         scheduler.schedule(pause.compareTo(LONGEST_PAUSE) < 0 ? pause : LONGEST_PAUSE, () -> {
             synchronized (this) {
-                if (!question.wanted.isOver()) {
-                    enqueue(question);
+                if (!request.wanted.isOver()) {
+                    enqueue(request);
                 }
             }
         });
     }
 
-    private void replace(Question question) {
-        if (question.isVoter && !question.isReplaced) {
-            question.isReplaced = true;
-            askNext(question.wanted);
+    private void replace(HoldRequest request) {
+        if (request.isVoter && !request.isReplaced) {
+            request.isReplaced = true;
+            requestNextVoter(request.wanted);
         }
     }
 
@@ -389,8 +391,8 @@ public final class WriteQuorum {
         synchronized (this) {
             Call call = wanted.call;
             int possible = wanted.next.size();
-            for (Question question : wanted.asked) {
-                possible += question.isVoter && mayHold(question) ? 1 : 0;
+            for (HoldRequest request : wanted.requests) {
+                possible += request.isVoter && mayHold(request) ? 1 : 0;
             }
             if (!wanted.isOver() && possible < call.needed) {
                 int here = call.copies - call.needed;
@@ -412,13 +414,12 @@ public final class WriteQuorum {
                 Map.of());
     }
 
-    private boolean mayHold(Question question) {
-        boolean isAlive =
-                isRecent(question.progressNanos) || (question.isBusy && isRecent(question.member.progressNanos));
-        return question.wanted.holders.contains(question.member.id) || (isAlive && !question.isRefused);
+    private boolean mayHold(HoldRequest request) {
+        boolean isAlive = isRecent(request.progressNanos) || (request.isBusy && isRecent(request.member.progressNanos));
+        return request.wanted.holders.contains(request.member.id) || (isAlive && !request.isRejected);
     }
 
     private boolean isRecent(long nanos) {
-        return scheduler.nanoTime() - nanos < patience.toNanos();
+        return scheduler.nanoTime() - nanos < progressTimeout.toNanos();
     }
 }

@@ -67,28 +67,28 @@ final class FileSender {
     private record Copy(FilePath path, Sha256 sha256) {}
 
     /** Answers the items in order, on the calling thread. */
-    void send(NodeId peer, List<RequestedItem> items, AnswerWriter answer) throws IOException {
+    void send(NodeId peer, List<RequestedItem> items, ResponseWriter response) throws IOException {
         for (int i = 0; i < items.size(); i++) {
             RequestedItem item = items.get(i);
             RefusalCode refusal = item instanceof RequestedItem.Unacceptable unacceptable
                     ? unacceptable.code()
-                    : sendItem(peer, i, (WantedRange) item, answer);
+                    : sendItem(peer, i, (WantedRange) item, response);
             if (refusal != null) {
-                counters.refused(peer, refusal);
-                answer.refusal(i, refusal);
+                counters.rejected(peer, refusal);
+                response.refusal(i, refusal);
             }
         }
-        answer.trailer();
+        response.trailer();
     }
 
     /** Returns the reason why the item is refused, or null if it was answered. */
-    private @Nullable RefusalCode sendItem(NodeId peer, int item, WantedRange wanted, AnswerWriter answer)
+    private @Nullable RefusalCode sendItem(NodeId peer, int item, WantedRange wanted, ResponseWriter response)
             throws IOException {
         if (wanted.badCopy()) {
             if (isNewReport(wanted)) {
                 doubt(wanted, "a peer received bytes that do not match the checksum");
             }
-            answer.acknowledgement(item, 0, 0, Sha256.OF_EMPTY);
+            response.acknowledgement(item, 0, 0, Sha256.OF_EMPTY);
             return null;
         }
         LocalFiles.Opening opening;
@@ -104,7 +104,7 @@ final class FileSender {
         }
         if (opening instanceof LocalFiles.Opening.Opened opened) {
             try (OpenFile file = opened.file()) {
-                return isAllowed(wanted) ? sendRange(peer, item, wanted, file, answer) : RefusalCode.BAD_OFFSET;
+                return isAllowed(wanted) ? sendRange(peer, item, wanted, file, response) : RefusalCode.BAD_OFFSET;
             }
         }
         boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
@@ -112,17 +112,17 @@ final class FileSender {
     }
 
     private @Nullable RefusalCode sendRange(
-            NodeId peer, int item, WantedRange wanted, OpenFile file, AnswerWriter answer) throws IOException {
-        answer.acknowledgement(
+            NodeId peer, int item, WantedRange wanted, OpenFile file, ResponseWriter response) throws IOException {
+        response.acknowledgement(
                 item, wanted.offset(), wanted.length(), file.digests().upTo(wanted.offset()));
         for (long at = wanted.offset(); at < wanted.end(); ) {
             int length = (int) Math.min(Protocol.CHUNK_BYTES, wanted.end() - at);
-            ByteBuffer data = answer.frameData(length);
+            ByteBuffer data = response.frameData(length);
             if (!readFully(peer, wanted, file, data, at)) {
                 return RefusalCode.FILE_NOT_HERE;
             }
             awaitBandwidth(peer, length);
-            answer.frame(item, at, length, file.digests().upTo(at + length));
+            response.frame(item, at, length, file.digests().upTo(at + length));
             counters.sent(peer, length);
             at += length;
         }

@@ -19,7 +19,7 @@ import io.filereplication.wire.ProvenRequest;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.RequestedItem;
 import io.filereplication.wire.ServerSessions;
-import io.filereplication.wire.ServerSessions.AnsweredHello;
+import io.filereplication.wire.ServerSessions.HelloResult;
 import io.filereplication.wire.Unproven;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
@@ -157,37 +157,37 @@ public final class FileServer implements AutoCloseable {
             if (closed) {
                 throw new IOException(name + " is closed");
             }
-            return answer(request, channel);
+            return dispatch(request, channel);
         } finally {
             channels.remove(channel);
         }
     }
 
-    private boolean answer(ByteBuffer request, WatchedChannel out) throws IOException {
+    private boolean dispatch(ByteBuffer request, WatchedChannel out) throws IOException {
         ProvenRequest proven;
         try {
             MessageKind kind = ServerSessions.kindOf(request);
             if (kind == MessageKind.HELLO) {
-                return answerHello(sessions.answerHello(request), out);
+                return handleHello(sessions.handleHello(request), out);
             }
             if (kind == null || !kind.isRequest()) {
-                return refuseUnproven(ProofFailure.MALFORMED, "The message is neither a hello nor a request", out);
+                return rejectUnproven(ProofFailure.MALFORMED, "The message is neither a hello nor a request", out);
             }
             proven = sessions.open(request);
         } catch (WireException e) {
-            return refuseUnproven(e.proofFailure(), String.valueOf(e.getMessage()), out);
+            return rejectUnproven(e.proofFailure(), String.valueOf(e.getMessage()), out);
         }
-        return answerProven(proven, out);
+        return handleProven(proven, out);
     }
 
     /** The session exists even if no permit is free for its answer. The hello is then used up, and a replay of it opens no further session. */
-    private boolean answerHello(AnsweredHello hello, WatchedChannel out) throws IOException {
+    private boolean handleHello(HelloResult hello, WatchedChannel out) throws IOException {
         counters.hellos.increment();
         Semaphore few = hello.opensSession() ? capacity.helloAnswers : capacity.sessionlessAnswers;
-        return sendOneOfFew(hello.answer(), few, out);
+        return sendOneOfFew(hello.response(), few, out);
     }
 
-    private boolean refuseUnproven(ProofFailure failure, String why, WatchedChannel out) throws IOException {
+    private boolean rejectUnproven(ProofFailure failure, String why, WatchedChannel out) throws IOException {
         counters.unproven(failure);
         log.failure(LOG, "refused an unauthenticated message: {}", why);
         return sendOneOfFew(Unproven.message(), capacity.unprovenAnswers, out);
@@ -207,22 +207,22 @@ public final class FileServer implements AutoCloseable {
         }
     }
 
-    private boolean answerProven(ProvenRequest request, WatchedChannel out) throws IOException {
+    private boolean handleProven(ProvenRequest request, WatchedChannel out) throws IOException {
         counters.requests.increment();
         NodeId peer = request.client();
         Set<NodeId> known = members.members();
         if (!known.contains(peer)) {
             // Without a known configuration, members cannot be told from strangers.
             RefusalCode code = known.isEmpty() ? RefusalCode.BUSY : RefusalCode.NOT_MEMBER;
-            counters.refusedStranger(code);
+            counters.rejectedNonMember(code);
             return sendRefusal(request, code, capacity.strangersRefusals, out);
         }
         counters.requestOf(peer);
         if (!request.hasSessionsVersion()) {
-            return refuseAll(request, RefusalCode.VERSION, out);
+            return rejectAll(request, RefusalCode.VERSION, out);
         }
         if (paused) {
-            return refuseAll(request, RefusalCode.BUSY, out);
+            return rejectAll(request, RefusalCode.BUSY, out);
         }
         try {
             MessageKind kind = request.kind();
@@ -239,7 +239,7 @@ public final class FileServer implements AutoCloseable {
         } catch (WireException e) {
             log.failure(LOG, "a request of {} was refused: {}", peer, e.getMessage());
         }
-        return refuseAll(request, RefusalCode.MALFORMED, out);
+        return rejectAll(request, RefusalCode.MALFORMED, out);
     }
 
     private boolean send(ProvenRequest request, List<RequestedItem> items, WatchedChannel out) throws IOException {
@@ -249,27 +249,27 @@ public final class FileServer implements AutoCloseable {
                 return true;
             }
         }
-        return refuseAll(request, RefusalCode.BUSY, out);
+        return rejectAll(request, RefusalCode.BUSY, out);
     }
 
     private boolean hold(ProvenRequest request, Holder holds, WatchedChannel out) throws IOException, WireException {
         NodeId peer = request.client();
         try (Permits.Permit permit = capacity.holds.enter(peer)) {
             if (permit != null) {
-                List<HoldAnswer> answers = holds.hold(peer, request.filesToHold());
-                sendWatched(request.answer().held(answers), ServeConfig.STALL_LIMIT, out);
+                List<HoldAnswer> responses = holds.hold(peer, request.filesToHold());
+                sendWatched(request.response().held(responses), ServeConfig.STALL_TIMEOUT, out);
                 return true;
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new InterruptedIOException("Interrupted while files were fetched for " + peer);
         }
-        return refuseAll(request, RefusalCode.BUSY, out);
+        return rejectAll(request, RefusalCode.BUSY, out);
     }
 
     private boolean offer(ProvenRequest request, List<SnapshotOffer> offers, WatchedChannel out) throws IOException {
         List<SnapshotOffer> newest = offers.subList(0, Math.min(offers.size(), Protocol.MAX_OFFERS));
-        return sendShort(request, request.answer().offered(newest), capacity.refusals, out);
+        return sendShort(request, request.response().offered(newest), capacity.refusals, out);
     }
 
     private static boolean isSmall(List<RequestedItem> items) {
@@ -277,7 +277,7 @@ public final class FileServer implements AutoCloseable {
         for (RequestedItem item : items) {
             bytes += item instanceof WantedRange wanted ? wanted.length() : 0;
         }
-        return bytes <= Protocol.SMALL_ANSWER_BYTES;
+        return bytes <= Protocol.SMALL_RESPONSE_BYTES;
     }
 
     private void transfer(ProvenRequest request, List<RequestedItem> items, WatchedChannel out) throws IOException {
@@ -285,7 +285,7 @@ public final class FileServer implements AutoCloseable {
         ByteBuffer buffer = capacity.buffers.take();
         counters.began(peer);
         boolean sent = false;
-        try (AnswerWriter writer = new AnswerWriter(out, request.answer(), buffer, scheduler, counters)) {
+        try (ResponseWriter writer = new ResponseWriter(out, request.response(), buffer, scheduler, counters)) {
             sender.send(peer, items, writer);
             sent = true;
         } finally {
@@ -293,21 +293,21 @@ public final class FileServer implements AutoCloseable {
                 capacity.buffers.giveBack(buffer);
             } else {
                 // A failed channel may still be reading from the buffer.
-                capacity.buffers.letGo();
+                capacity.buffers.discard();
             }
             counters.ended(peer);
         }
     }
 
-    private boolean refuseAll(ProvenRequest request, RefusalCode code, WatchedChannel out) throws IOException {
-        counters.refused(request.client(), code);
+    private boolean rejectAll(ProvenRequest request, RefusalCode code, WatchedChannel out) throws IOException {
+        counters.rejected(request.client(), code);
         return sendRefusal(request, code, capacity.refusals, out);
     }
 
     private boolean sendRefusal(ProvenRequest request, RefusalCode code, Permits permits, WatchedChannel out)
             throws IOException {
-        ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_ANSWER_MESSAGE_BYTES);
-        request.answer().refuseAll(message, code);
+        ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
+        request.response().rejectAll(message, code);
         return sendShort(request, message.flip(), permits, out);
     }
 
@@ -319,14 +319,14 @@ public final class FileServer implements AutoCloseable {
                 counters.unanswered.increment();
                 return false;
             }
-            sendWatched(message, ServeConfig.STALL_LIMIT, out);
+            sendWatched(message, ServeConfig.STALL_TIMEOUT, out);
             return true;
         }
     }
 
     /** Sends a message that is the whole answer. */
-    private void sendWatched(ByteBuffer message, Duration limit, WatchedChannel out) throws IOException {
-        out.sendWatched(message, limit, counters.stalledReaders::increment);
+    private void sendWatched(ByteBuffer message, Duration timeout, WatchedChannel out) throws IOException {
+        out.sendWatched(message, timeout, counters.stalledReaders::increment);
     }
 
     /** Counters and current state of this server. */
@@ -366,11 +366,11 @@ public final class FileServer implements AutoCloseable {
     @FunctionalInterface
     public interface Holder {
         /**
-         * Promises to hold these files. Fetches missing small files from {@code asker} first, and larger ones in the
+         * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in the
          * background. Blocks on the network and the disk.
          *
          * @return an answer for each file, in order
          */
-        List<HoldAnswer> hold(NodeId asker, List<FileToHold> files) throws InterruptedException;
+        List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) throws InterruptedException;
     }
 }

@@ -8,12 +8,12 @@ import java.time.Duration;
  *
  * @param maxTransfers concurrent answers to all peers; each has a buffer of 1 MiB
  * @param maxTransfersPerPeer concurrent answers to one peer
- * @param maxSmallTransfers extra permits for answers of at most {@link Protocol#SMALL_ANSWER_BYTES}; one peer gets at most half
+ * @param maxSmallTransfers extra permits for answers of at most {@link Protocol#SMALL_RESPONSE_BYTES}; one peer gets at most half
  *     of them
  */
 public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmallTransfers) {
     /** Maximum time for one message of at most 1 MiB to leave. After that, the server gives up the reader. */
-    static final Duration STALL_LIMIT = Duration.ofSeconds(30);
+    static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
     /** Time without a message after which the server sends {@code wait}. Peers rely on this value. */
     static final Duration WAIT_INTERVAL = Duration.ofSeconds(1);
 

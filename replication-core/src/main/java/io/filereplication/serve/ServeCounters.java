@@ -42,11 +42,11 @@ final class ServeCounters {
     }
 
     /** Counts a refused request of an unknown sender. Its name is not stored. */
-    void refusedStranger(RefusalCode code) {
+    void rejectedNonMember(RefusalCode code) {
         count(refusals, code);
     }
 
-    void refused(NodeId member, RefusalCode code) {
+    void rejected(NodeId member, RefusalCode code) {
         count(refusals, code);
         count(of(member).refusals, code);
     }

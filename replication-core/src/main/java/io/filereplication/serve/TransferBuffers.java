@@ -18,7 +18,7 @@ final class TransferBuffers {
     private final ArrayDeque<ByteBuffer> free = new ArrayDeque<>();
     private int taken;
 
-    /** Returns a buffer for one transfer. The caller must give it back or drop it with {@link #letGo}. */
+    /** Returns a buffer for one transfer. The caller must give it back or drop it with {@link #discard}. */
     ByteBuffer take() {
         ByteBuffer buffer;
         synchronized (this) {
@@ -39,7 +39,7 @@ final class TransferBuffers {
     }
 
     /** Drops a taken buffer that a channel may still read. */
-    synchronized void letGo() {
+    synchronized void discard() {
         taken--;
     }
 

@@ -31,7 +31,7 @@ final class WatchedChannel {
     /** Sends the remaining bytes. Blocks until they have left or the reader is given up. */
     void send(ByteBuffer message) throws IOException {
         synchronized (guard) {
-            refuseIfGivenUp();
+            throwIfGivenUp();
             sending = Thread.currentThread();
             sinceNanos = scheduler.nanoTime();
         }
@@ -48,14 +48,14 @@ final class WatchedChannel {
             }
         }
         synchronized (guard) {
-            refuseIfGivenUp();
+            throwIfGivenUp();
         }
     }
 
-    /** Sends a message that is the whole answer. If this takes longer than {@code limit}, gives up the reader and runs {@code stalled}. */
-    void sendWatched(ByteBuffer message, Duration limit, Runnable stalled) throws IOException {
-        Scheduler.Cancellable watch = scheduler.schedule(limit, () -> {
-            if (giveUpIfStalled(limit)) {
+    /** Sends a message that is the whole answer. If this takes longer than {@code timeout}, gives up the reader and runs {@code stalled}. */
+    void sendWatched(ByteBuffer message, Duration timeout, Runnable stalled) throws IOException {
+        Scheduler.Cancellable watch = scheduler.schedule(timeout, () -> {
+            if (giveUpIfStalled(timeout)) {
                 stalled.run();
             }
         });
@@ -66,16 +66,16 @@ final class WatchedChannel {
         }
     }
 
-    private void refuseIfGivenUp() throws IOException {
+    private void throwIfGivenUp() throws IOException {
         if (givenUp) {
             throw new IOException("The peer stopped reading its answer, or the server is closing");
         }
     }
 
-    /** Gives up the reader if the current message has been leaving for {@code limit}. Returns true if this call did so. */
-    boolean giveUpIfStalled(Duration limit) {
+    /** Gives up the reader if the current message has been leaving for {@code timeout}. Returns true if this call did so. */
+    boolean giveUpIfStalled(Duration timeout) {
         synchronized (guard) {
-            boolean stalled = sending != null && scheduler.nanoTime() - sinceNanos >= limit.toNanos();
+            boolean stalled = sending != null && scheduler.nanoTime() - sinceNanos >= timeout.toNanos();
             if (stalled && !givenUp) {
                 giveUp();
                 return true;

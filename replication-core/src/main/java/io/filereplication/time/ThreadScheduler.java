@@ -56,9 +56,9 @@ public final class ThreadScheduler implements Scheduler {
                 TimeUnit.SECONDS,
                 new LinkedBlockingQueue<>(MAX_WAITING_TASKS),
                 threads::newWorker,
-                this::onRefused);
+                this::onRejected);
         workers.allowCoreThreadTimeOut(true);
-        timer = new ScheduledThreadPoolExecutor(1, threads::newTimer, this::onRefused);
+        timer = new ScheduledThreadPoolExecutor(1, threads::newTimer, this::onRejected);
         timer.setRemoveOnCancelPolicy(true);
     }
 
@@ -125,7 +125,7 @@ public final class ThreadScheduler implements Scheduler {
         }
     }
 
-    private void onRefused(Runnable task, ThreadPoolExecutor pool) {
+    private void onRejected(Runnable task, ThreadPoolExecutor pool) {
         if (!pool.isShutdown()) {
             throw new RejectedExecutionException(
                     this + ": " + MAX_WAITING_TASKS + " tasks are waiting, which is the limit");

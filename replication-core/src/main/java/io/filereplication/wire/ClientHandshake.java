@@ -35,18 +35,18 @@ public final class ClientHandshake {
     }
 
     /**
-     * Verifies the server's {@code answer} and returns the session. The client proves to the server that it knows the secret
+     * Verifies the server's {@code response} and returns the session. The client proves to the server that it knows the secret
      * with its first request.
      *
      * @throws WireException of any kind. An answer to another hello counts as forged
      */
-    public ClientSession complete(ByteBuffer answer) throws WireException {
-        if (Unproven.is(answer)) {
-            throw new WireException(WireException.Kind.SESSION_REFUSED, "The peer refused the handshake");
+    public ClientSession complete(ByteBuffer response) throws WireException {
+        if (Unproven.is(response)) {
+            throw new WireException(WireException.Kind.SESSION_REJECTED, "The peer refused the handshake");
         }
-        ByteBuffer message = answer.slice();
-        HelloAnswer said = HelloAnswer.read(message);
-        if (!HelloAnswer.isTaggedWith(schedule.helloAnswerKey(hello.nonce(), said.nonce()), hello, message)) {
+        ByteBuffer message = response.slice();
+        HelloResponse said = HelloResponse.read(message);
+        if (!HelloResponse.isTaggedWith(schedule.helloResponseKey(hello.nonce(), said.nonce()), hello, message)) {
             throw WireException.forged(
                     ProofFailure.HELLO_ANSWER_TAG, "The tag of the peer's answer to the handshake is wrong");
         }
@@ -54,14 +54,15 @@ public final class ClientHandshake {
             throw WireException.malformed(
                     "The peer's answer to the handshake has a session id without a session, or a session without an id");
         }
-        if (said.version == HelloAnswer.NO_VERSION) {
+        if (said.version == HelloResponse.NO_VERSION) {
             throw new WireException(
                     WireException.Kind.NO_COMMON_VERSION,
                     "No common protocol version: this node has " + hello.minVersion + " to " + hello.maxVersion
                             + ", the peer " + said.minVersion + " to " + said.maxVersion);
         }
-        if (said.version == HelloAnswer.NO_ROOM) {
-            throw new WireException(WireException.Kind.NO_ROOM, "The peer has no room for another session now");
+        if (said.version == HelloResponse.TOO_MANY_SESSIONS) {
+            throw new WireException(
+                    WireException.Kind.TOO_MANY_SESSIONS, "The peer has no room for another session now");
         }
         if (said.version < hello.minVersion || said.version != Math.min(hello.maxVersion, said.maxVersion)) {
             throw WireException.malformed(

@@ -22,13 +22,13 @@ public final class ClientSession {
         this.keys = keys;
     }
 
-    /** Creates a request with a new counter for 1 to {@link Protocol#MAX_ITEMS} ranges, together at most {@link Protocol#MAX_ANSWER_BYTES} bytes. */
+    /** Creates a request with a new counter for 1 to {@link Protocol#MAX_ITEMS} ranges, together at most {@link Protocol#MAX_RESPONSE_BYTES} bytes. */
     public Request request(List<WantedRange> items) {
         long bytes = items.stream().mapToLong(WantedRange::length).sum();
-        if (items.isEmpty() || items.size() > Protocol.MAX_ITEMS || bytes > Protocol.MAX_ANSWER_BYTES) {
+        if (items.isEmpty() || items.size() > Protocol.MAX_ITEMS || bytes > Protocol.MAX_RESPONSE_BYTES) {
             throw new IllegalArgumentException(
                     "A request for " + items.size() + " files and " + bytes + " bytes, allowed are 1 to "
-                            + Protocol.MAX_ITEMS + " files and " + Protocol.MAX_ANSWER_BYTES + " bytes");
+                            + Protocol.MAX_ITEMS + " files and " + Protocol.MAX_RESPONSE_BYTES + " bytes");
         }
         return request(MessageKind.REQUEST, items.size(), RequestCodec.write(items), List.copyOf(items));
     }
@@ -55,7 +55,7 @@ public final class ClientSession {
         id.write(out);
         out.putLong(counter).put(body);
         keys.tagger(kind).update(out, 0, out.position()).finish(out);
-        return new Request(out.flip(), new AnswerReader(version, id, counter, keys, kind, count, items));
+        return new Request(out.flip(), new ResponseReader(version, id, counter, keys, kind, count, items));
     }
 
     /** Number of requests created so far. */
@@ -72,7 +72,7 @@ public final class ClientSession {
      * A request and the reader of its answer.
      *
      * @param message the bytes to send
-     * @param answer accepts only the answer to this request
+     * @param response accepts only the answer to this request
      */
-    public record Request(ByteBuffer message, AnswerReader answer) {}
+    public record Request(ByteBuffer message, ResponseReader response) {}
 }

@@ -33,7 +33,7 @@ import java.util.TreeMap;
  */
 final class HoldCodec {
     /** Bytes per file in the answer. */
-    static final int ANSWER_BYTES = 1 + 8 + 8;
+    static final int RESPONSE_BYTES = 1 + 8 + 8;
 
     private static final State[] STATES = State.values();
     private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1;
@@ -109,21 +109,21 @@ final class HoldCodec {
     }
 
     /** Writes the part of an answer between header and tag. */
-    static void write(List<HoldAnswer> answers, ByteBuffer out) {
-        for (HoldAnswer answer : answers) {
-            out.put((byte) answer.state().number()).putLong(answer.round()).putLong(answer.receivedBytes());
+    static void write(List<HoldAnswer> responses, ByteBuffer out) {
+        for (HoldAnswer response : responses) {
+            out.put((byte) response.state().number()).putLong(response.round()).putLong(response.receivedBytes());
         }
     }
 
-    static List<HoldAnswer> readAnswers(int count, FieldReader fields) throws WireException {
-        List<HoldAnswer> answers = new ArrayList<>(count);
+    static List<HoldAnswer> readResponses(int count, FieldReader fields) throws WireException {
+        List<HoldAnswer> responses = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
             int state = fields.u8();
             long round = fields.i64();
             long received = fields.i64();
             // A newer build may send a state that this build does not know. Treat it as busy.
-            answers.add(state < STATES.length ? new HoldAnswer(STATES[state], round, received) : HoldAnswer.BUSY);
+            responses.add(state < STATES.length ? new HoldAnswer(STATES[state], round, received) : HoldAnswer.BUSY);
         }
-        return answers;
+        return responses;
     }
 }

@@ -42,15 +42,15 @@ final class KeySchedule {
     }
 
     SecretKeySpec helloKey(byte[] clientNonce) {
-        return derive(MessageKind.HELLO, Protocol.HELLO_FORMAT, clientNonce, HelloAnswer.NO_SESSION);
+        return derive(MessageKind.HELLO, Protocol.HELLO_FORMAT, clientNonce, HelloResponse.NO_SESSION);
     }
 
-    SecretKeySpec helloAnswerKey(byte[] clientNonce, byte[] serverNonce) {
+    SecretKeySpec helloResponseKey(byte[] clientNonce, byte[] serverNonce) {
         return derive(
                 MessageKind.HELLO_ANSWER,
                 Protocol.HELLO_FORMAT,
                 both(clientNonce, serverNonce),
-                HelloAnswer.NO_SESSION);
+                HelloResponse.NO_SESSION);
     }
 
     /** Derives the keys for all kinds of messages within a session. */

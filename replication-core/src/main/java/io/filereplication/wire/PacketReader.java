@@ -69,7 +69,7 @@ public final class PacketReader {
     }
 
     /** Consumes the next {@code count} bytes and returns them in one buffer. */
-    ByteBuffer takeWhole(int count) throws WireException {
+    ByteBuffer takeContiguous(int count) throws WireException {
         List<ByteBuffer> parts = take(count);
         if (parts.size() == 1) {
             return parts.get(0);

@@ -6,7 +6,7 @@ import io.filereplication.PrefixDigests;
  * The constants of protocol version 1. Both sides must agree on them, so none is a setting.
  *
  * <p>All numbers on the wire are big-endian. The class that writes a message also shows its layout: {@code Hello},
- * {@code HelloAnswer}, {@code RequestCodec}, {@link AnswerSealer}, {@link Unproven}. {@code KeySchedule} shows how the keys are
+ * {@code HelloResponse}, {@code RequestCodec}, {@link ResponseSealer}, {@link Unproven}. {@code KeySchedule} shows how the keys are
  * derived.
  */
 public final class Protocol {
@@ -23,15 +23,15 @@ public final class Protocol {
     /** Maximum number of snapshots that one answer offers. */
     public static final int MAX_OFFERS = 16;
     /** Maximum number of file bytes in one request, over all its files. */
-    public static final int MAX_ANSWER_BYTES = 8 * CHUNK_BYTES;
+    public static final int MAX_RESPONSE_BYTES = 8 * CHUNK_BYTES;
     /** Maximum number of file bytes in a small answer. Small answers have their own lane and permits. */
-    public static final int SMALL_ANSWER_BYTES = CHUNK_BYTES;
+    public static final int SMALL_RESPONSE_BYTES = CHUNK_BYTES;
     /** Maximum length of a request: {@link #MAX_ITEMS} files with the longest paths. */
     public static final int MAX_REQUEST_BYTES = 1 << 20;
     /** Length of a frame before its data. */
     public static final int FRAME_HEADER_BYTES = 116;
     /** Maximum length of an answer's message, without the data of a frame. */
-    public static final int MAX_ANSWER_MESSAGE_BYTES = 120;
+    public static final int MAX_RESPONSE_MESSAGE_BYTES = 120;
 
     /** "FREP". */
     static final int MAGIC = 0x46524550;
@@ -46,14 +46,14 @@ public final class Protocol {
     /** Length of a request before its items: preamble, session, counter. */
     static final int REQUEST_HEADER_BYTES = 32;
     /** Length of the common header of an answer's messages: preamble, session, counter, sequence number. */
-    static final int ANSWER_HEADER_BYTES = 40;
+    static final int RESPONSE_HEADER_BYTES = 40;
     /** The item number of messages about the whole request. */
     static final int WHOLE_REQUEST = 0xffff;
 
-    static final int ACKNOWLEDGEMENT_BYTES = ANSWER_HEADER_BYTES + 8 + 8 + 32 + TAG_BYTES;
-    static final int REFUSAL_BYTES = ANSWER_HEADER_BYTES + 2 + TAG_BYTES;
-    static final int WAIT_BYTES = ANSWER_HEADER_BYTES + TAG_BYTES;
-    static final int TRAILER_BYTES = ANSWER_HEADER_BYTES + 8 + TAG_BYTES;
+    static final int ACKNOWLEDGEMENT_BYTES = RESPONSE_HEADER_BYTES + 8 + 8 + 32 + TAG_BYTES;
+    static final int REFUSAL_BYTES = RESPONSE_HEADER_BYTES + 2 + TAG_BYTES;
+    static final int WAIT_BYTES = RESPONSE_HEADER_BYTES + TAG_BYTES;
+    static final int TRAILER_BYTES = RESPONSE_HEADER_BYTES + 8 + TAG_BYTES;
 
     private Protocol() {}
 }

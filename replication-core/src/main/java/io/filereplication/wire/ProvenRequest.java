@@ -18,16 +18,21 @@ public final class ProvenRequest {
     private final MessageKind kind;
     private final int count;
     private final ByteBuffer body;
-    private final AnswerSealer answer;
+    private final ResponseSealer response;
 
     ProvenRequest(
-            NodeId client, boolean sessionsVersion, MessageKind kind, int count, ByteBuffer body, AnswerSealer answer) {
+            NodeId client,
+            boolean sessionsVersion,
+            MessageKind kind,
+            int count,
+            ByteBuffer body,
+            ResponseSealer response) {
         this.client = client;
         this.sessionsVersion = sessionsVersion;
         this.kind = kind;
         this.count = count;
         this.body = body;
-        this.answer = answer;
+        this.response = response;
     }
 
     /** The node that sent the request. */
@@ -64,7 +69,7 @@ public final class ProvenRequest {
     }
 
     /** Seals the messages of the answer. */
-    public AnswerSealer answer() {
-        return answer;
+    public ResponseSealer response() {
+        return response;
     }
 }

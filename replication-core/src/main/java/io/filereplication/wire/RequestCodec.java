@@ -70,9 +70,9 @@ final class RequestCodec {
             total += item instanceof WantedRange wanted ? wanted.length() : 0;
         }
         fields.end();
-        if (total > Protocol.MAX_ANSWER_BYTES) {
+        if (total > Protocol.MAX_RESPONSE_BYTES) {
             throw WireException.malformed(
-                    "A request for " + total + " bytes, the limit is " + Protocol.MAX_ANSWER_BYTES);
+                    "A request for " + total + " bytes, the limit is " + Protocol.MAX_RESPONSE_BYTES);
         }
         return items;
     }
@@ -88,7 +88,7 @@ final class RequestCodec {
             return new RequestedItem.Unacceptable(RefusalCode.VERSION);
         }
         boolean badCopy = flags == BAD_COPY;
-        if (size < 0 || length < 0 || length > Protocol.MAX_ANSWER_BYTES) {
+        if (size < 0 || length < 0 || length > Protocol.MAX_RESPONSE_BYTES) {
             return new RequestedItem.Unacceptable(RefusalCode.MALFORMED);
         }
         if (badCopy && (offset != 0 || length != 0)) {

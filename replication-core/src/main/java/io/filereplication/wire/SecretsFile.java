@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 /** A file of secrets that is checked for changes at most once a second. Thread-safe. While one thread checks, the others continue. */
 final class SecretsFile {
     private static final Logger LOG = LoggerFactory.getLogger(SecretsFile.class);
-    private static final long LOOK_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long POLL_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long MAX_BYTES = 64 * 1024;
     private static final String BYTE_ORDER_MARK = "\ufeff";
     private static final String RAW_KEY_ID = "default";
@@ -40,7 +40,7 @@ final class SecretsFile {
     private final String logPrefix;
 
     private final LongSupplier nanoTime;
-    private final AtomicLong lookAgainAt;
+    private final AtomicLong nextPollAt;
     /** The secrets and the file's attributes in one reference, so that readers never see a mixture of two versions. */
     private volatile Used used;
     /** The last logged error about an unreadable change. Null once the file can be read. */
@@ -51,13 +51,13 @@ final class SecretsFile {
         this.logPrefix = logPrefix;
         this.nanoTime = nanoTime;
         this.used = used;
-        this.lookAgainAt = new AtomicLong(nanoTime.getAsLong() + LOOK_AGAIN_NANOS);
+        this.nextPollAt = new AtomicLong(nanoTime.getAsLong() + POLL_INTERVAL_NANOS);
     }
 
     /** Reads the file for the first time. */
     static SecretsFile open(Path path, LongSupplier nanoTime) throws IOException {
-        Look look = look(path);
-        return new SecretsFile(path, "", nanoTime, new Used(look, read(path, look)));
+        Stat stat = stat(path);
+        return new SecretsFile(path, "", nanoTime, new Used(stat, read(path, stat)));
     }
 
     /** Returns the same file for {@code node}, with its own checks. */
@@ -76,23 +76,23 @@ final class SecretsFile {
      */
     void readIfChanged() {
         long nanos = nanoTime.getAsLong();
-        long due = lookAgainAt.get();
-        if (nanos - due < 0 || !lookAgainAt.compareAndSet(due, nanos + LOOK_AGAIN_NANOS)) {
+        long due = nextPollAt.get();
+        if (nanos - due < 0 || !nextPollAt.compareAndSet(due, nanos + POLL_INTERVAL_NANOS)) {
             return;
         }
-        Look look = null;
+        Stat stat = null;
         try {
-            look = look(path);
-            if (look.equals(used.look())) {
+            stat = stat(path);
+            if (stat.equals(used.stat())) {
                 complaint = null;
                 return;
             }
-            List<ClusterSecret> secrets = read(path, look);
-            used = new Used(look, secrets);
+            List<ClusterSecret> secrets = read(path, stat);
+            used = new Used(stat, secrets);
             complaint = null;
             LOG.info("{}the secrets in {} were read again: {}", logPrefix, path, secrets);
         } catch (IOException e) {
-            Complaint now = new Complaint(look, String.valueOf(e.getMessage()));
+            Complaint now = new Complaint(stat, String.valueOf(e.getMessage()));
             if (!now.equals(complaint)) {
                 LOG.warn(
                         "{}cannot read the changed secrets, so the old secrets stay in use: {}",
@@ -104,10 +104,10 @@ final class SecretsFile {
     }
 
     /** Returns the attributes that reveal a change. For a symbolic link, these are the attributes of the target, because only they protect the content. */
-    private static Look look(Path path) throws IOException {
+    private static Stat stat(Path path) throws IOException {
         try {
             PosixFileAttributes attributes = Files.readAttributes(path, PosixFileAttributes.class);
-            return new Look(
+            return new Stat(
                     attributes.lastModifiedTime(),
                     attributes.size(),
                     String.valueOf(attributes.fileKey()),
@@ -120,16 +120,16 @@ final class SecretsFile {
         }
     }
 
-    private static List<ClusterSecret> read(Path path, Look look) throws IOException {
+    private static List<ClusterSecret> read(Path path, Stat stat) throws IOException {
         Set<PosixFilePermission> others = EnumSet.copyOf(OTHERS);
-        others.retainAll(PosixFilePermissions.fromString(look.permissions()));
+        others.retainAll(PosixFilePermissions.fromString(stat.permissions()));
         if (!others.isEmpty()) {
-            throw new IOException("Secrets file " + path + " has the permissions " + look.permissions()
+            throw new IOException("Secrets file " + path + " has the permissions " + stat.permissions()
                     + ": only its owner and group may have access, so run 'chmod o-rwx " + path + "'");
         }
-        if (look.sizeBytes() > MAX_BYTES) {
+        if (stat.sizeBytes() > MAX_BYTES) {
             throw new IOException(
-                    "Secrets file " + path + " has " + look.sizeBytes() + " bytes, the limit is " + MAX_BYTES);
+                    "Secrets file " + path + " has " + stat.sizeBytes() + " bytes, the limit is " + MAX_BYTES);
         }
         try {
             String text = StandardCharsets.UTF_8
@@ -204,10 +204,10 @@ final class SecretsFile {
         return !line.isEmpty() && !line.startsWith("#");
     }
 
-    private record Look(FileTime modified, long sizeBytes, String fileKey, String permissions) {}
+    private record Stat(FileTime modified, long sizeBytes, String fileKey, String permissions) {}
 
     /** The secrets and the file's attributes at the time of reading. */
-    private record Used(Look look, List<ClusterSecret> secrets) {}
+    private record Used(Stat stat, List<ClusterSecret> secrets) {}
 
-    private record Complaint(@Nullable Look look, String reason) {}
+    private record Complaint(@Nullable Stat stat, String reason) {}
 }

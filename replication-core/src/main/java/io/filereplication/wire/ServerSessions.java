@@ -89,7 +89,7 @@ public final class ServerSessions {
      *
      * @throws WireException if the sender must get the uniform refusal; nothing was stored
      */
-    public AnsweredHello answerHello(ByteBuffer message) throws WireException {
+    public HelloResult handleHello(ByteBuffer message) throws WireException {
         Hello hello = Hello.read(message);
         ClusterSecret named = credentials.secrets().find(hello.keyId);
         // An unknown key id causes the same work, so that the response time does not reveal which ids are accepted.
@@ -108,25 +108,26 @@ public final class ServerSessions {
         random.nextBytes(nonce);
         int version = Math.min(hello.maxVersion, Protocol.MAX_VERSION);
         if (version < Math.max(hello.minVersion, Protocol.MIN_VERSION)) {
-            return withoutSession(HelloAnswer.NO_VERSION, hello, nonce, schedule);
+            return withoutSession(HelloResponse.NO_VERSION, hello, nonce, schedule);
         }
         SessionId id = new SessionId(random.nextLong(), random.nextLong());
         SessionKeys keys = schedule.sessionKeys(version, hello.nonce(), nonce, id);
-        byte[] answer = HelloAnswer.write(hello, nonce, id, version, schedule.helloAnswerKey(hello.nonce(), nonce));
-        ServerSession session = new ServerSession(id, secret, version, keys, nanoTime.getAsLong(), hello, answer);
+        byte[] response =
+                HelloResponse.write(hello, nonce, id, version, schedule.helloResponseKey(hello.nonce(), nonce));
+        ServerSession session = new ServerSession(id, secret, version, keys, nanoTime.getAsLong(), hello, response);
         ServerSession stored = store(session);
         return stored == null
-                ? withoutSession(HelloAnswer.NO_ROOM, hello, nonce, schedule)
-                : answered(stored.answer, stored == session);
+                ? withoutSession(HelloResponse.TOO_MANY_SESSIONS, hello, nonce, schedule)
+                : result(stored.response, stored == session);
     }
 
-    private static AnsweredHello withoutSession(int why, Hello hello, byte[] nonce, KeySchedule schedule) {
-        SecretKeySpec key = schedule.helloAnswerKey(hello.nonce(), nonce);
-        return answered(HelloAnswer.write(hello, nonce, HelloAnswer.NO_SESSION, why, key), false);
+    private static HelloResult withoutSession(int why, Hello hello, byte[] nonce, KeySchedule schedule) {
+        SecretKeySpec key = schedule.helloResponseKey(hello.nonce(), nonce);
+        return result(HelloResponse.write(hello, nonce, HelloResponse.NO_SESSION, why, key), false);
     }
 
-    private static AnsweredHello answered(byte[] answer, boolean opensSession) {
-        return new AnsweredHello(ByteBuffer.wrap(answer).asReadOnlyBuffer(), opensSession);
+    private static HelloResult result(byte[] response, boolean opensSession) {
+        return new HelloResult(ByteBuffer.wrap(response).asReadOnlyBuffer(), opensSession);
     }
 
     /** Stores the session and returns it. For a repeated hello whose session is still unproven, returns that session. Returns null if there is no room. */
@@ -142,7 +143,7 @@ public final class ServerSessions {
         if (heard.contains(session.hello.nonce())) {
             throw WireException.forged(ProofFailure.REPEATED_HELLO, "A hello was used again after its session");
         }
-        if (!makeRoomForUnproven(session.client)) {
+        if (!evictForUnproven(session.client)) {
             return null;
         }
         heard.add(session.hello.nonce());
@@ -151,7 +152,7 @@ public final class ServerSessions {
     }
 
     /** Removes the oldest unproven session if necessary and if its handshake time is over. Returns true if there is room. */
-    private boolean makeRoomForUnproven(NodeId client) {
+    private boolean evictForUnproven(NodeId client) {
         long ofClient = unproven.values().stream()
                 .filter(session -> session.client.equals(client))
                 .count();
@@ -197,7 +198,7 @@ public final class ServerSessions {
         }
         prove(session, counter, members.members());
         ByteBuffer body = request.slice(Protocol.REQUEST_HEADER_BYTES, end - Protocol.REQUEST_HEADER_BYTES);
-        AnswerSealer sealer = new AnswerSealer(session.version, id, counter, session.keys);
+        ResponseSealer sealer = new ResponseSealer(session.version, id, counter, session.keys);
         return new ProvenRequest(session.client, version == session.version, kind, count, body, sealer);
     }
 
@@ -241,20 +242,20 @@ public final class ServerSessions {
         boolean member = now.contains(session.client);
         if (waits && member) {
             unproven.remove(session.id);
-            makeRoomForProven(session.client);
+            evictForProven(session.client);
             proven.put(session.id, session);
         } else if (!waits && !member && !now.isEmpty()) {
             // The node was removed from the group. An empty set means that the configuration is unknown.
             proven.remove(session.id);
             session.unprovenSinceNanos = session.usedNanos;
-            if (makeRoomForUnproven(session.client)) {
+            if (evictForUnproven(session.client)) {
                 unproven.put(session.id, session);
             }
         }
     }
 
     /** If there is no room, removes the session that was idle longest: one of this client, or any if only the total is full. */
-    private void makeRoomForProven(NodeId client) {
+    private void evictForProven(NodeId client) {
         long ofClient =
                 proven.values().stream().filter(s -> s.client.equals(client)).count();
         if (ofClient >= MAX_PROVEN_PER_NODE || proven.size() >= MAX_PROVEN) {
@@ -301,12 +302,12 @@ public final class ServerSessions {
     /**
      * The answer to a genuine hello.
      *
-     * @param answer the whole message; read-only
+     * @param response the whole message; read-only
      * @param opensSession true if this call opened a session. Each hello opens at most one session. False for a repeated hello, and
      *     if there is no room or no common version. An attacker can replay a recorded hello and get such an answer any number of
      *     times.
      */
-    public record AnsweredHello(ByteBuffer answer, boolean opensSession) {}
+    public record HelloResult(ByteBuffer response, boolean opensSession) {}
 
     /** The server's side of a session. Guarded by {@link ServerSessions}, except for the final fields. */
     private static final class ServerSession {
@@ -317,7 +318,7 @@ public final class ServerSessions {
         final SessionKeys keys;
         final long begunNanos;
         final Hello hello;
-        final byte[] answer;
+        final byte[] response;
         final ReplayWindow window = new ReplayWindow();
         /** The time since which this session has not been a proven session of a member. */
         long unprovenSinceNanos;
@@ -332,7 +333,7 @@ public final class ServerSessions {
                 SessionKeys keys,
                 long begunNanos,
                 Hello hello,
-                byte[] answer) {
+                byte[] response) {
             this.id = id;
             this.client = hello.client;
             this.secret = secret;
@@ -342,7 +343,7 @@ public final class ServerSessions {
             this.unprovenSinceNanos = begunNanos;
             this.usedNanos = begunNanos;
             this.hello = hello;
-            this.answer = answer;
+            this.response = response;
         }
     }
 

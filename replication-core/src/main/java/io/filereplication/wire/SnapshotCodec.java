@@ -29,16 +29,16 @@ import org.jspecify.annotations.Nullable;
  */
 final class SnapshotCodec {
     /** Bytes of the answer's header and the number of offers. They tell the length of the answer. */
-    static final int ANSWER_START_BYTES = Protocol.ANSWER_HEADER_BYTES + 1;
+    static final int RESPONSE_START_BYTES = Protocol.RESPONSE_HEADER_BYTES + 1;
 
-    private static final int QUESTION_BYTES = 1 + 8 + 8;
+    private static final int REQUEST_BYTES = 1 + 8 + 8;
     private static final int OFFER_BYTES = 8 + 8 + Sha256.BYTES + 8 + 8;
 
     private SnapshotCodec() {}
 
     /** Writes the part of a question between header and tag. */
     static ByteBuffer write(@Nullable SnapshotId needed) {
-        ByteBuffer out = ByteBuffer.allocate(QUESTION_BYTES);
+        ByteBuffer out = ByteBuffer.allocate(REQUEST_BYTES);
         if (needed != null) {
             out.put((byte) 1).putLong(needed.term()).putLong(needed.index());
         }
@@ -68,18 +68,18 @@ final class SnapshotCodec {
     }
 
     /** Length of the whole answer with {@code offers} offers. */
-    static int answerBytes(int offers) {
-        return ANSWER_START_BYTES + offers * OFFER_BYTES + Protocol.TAG_BYTES;
+    static int responseBytes(int offers) {
+        return RESPONSE_START_BYTES + offers * OFFER_BYTES + Protocol.TAG_BYTES;
     }
 
     /** Length of the answer that begins with {@code start}, which is not verified yet. */
-    static int answerBytes(ByteBuffer start) throws WireException {
-        int offers = start.get(Protocol.ANSWER_HEADER_BYTES) & 0xff;
+    static int responseBytes(ByteBuffer start) throws WireException {
+        int offers = start.get(Protocol.RESPONSE_HEADER_BYTES) & 0xff;
         if (offers > Protocol.MAX_OFFERS) {
             throw WireException.malformed(
                     "An answer offers " + offers + " snapshots, allowed are at most " + Protocol.MAX_OFFERS);
         }
-        return answerBytes(offers);
+        return responseBytes(offers);
     }
 
     /** Writes the part of an answer between header and tag. */

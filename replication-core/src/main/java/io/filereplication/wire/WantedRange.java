@@ -21,7 +21,7 @@ public record WantedRange(FilePath path, Sha256 sha256, long sizeBytes, long off
     public WantedRange {
         Objects.requireNonNull(path, "path");
         Objects.requireNonNull(sha256, "sha256");
-        if (sizeBytes < 0 || length < 0 || length > Protocol.MAX_ANSWER_BYTES) {
+        if (sizeBytes < 0 || length < 0 || length > Protocol.MAX_RESPONSE_BYTES) {
             throw new IllegalArgumentException(
                     "Cannot request " + length + " bytes of a file of " + sizeBytes + " bytes");
         }

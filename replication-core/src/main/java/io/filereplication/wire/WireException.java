@@ -11,11 +11,11 @@ public final class WireException extends Exception {
         /** A message has a wrong tag, session, counter or sequence number. Close the connection. */
         FORGED,
         /** The peer sent the uniform refusal: it does not know the session, or did not accept our proof. Open a new session. */
-        SESSION_REFUSED,
+        SESSION_REJECTED,
         /** The two builds have no common protocol version. Upgrade one of them. */
         NO_COMMON_VERSION,
         /** The peer proved itself but has no room for another session now. Retry soon. */
-        NO_ROOM
+        TOO_MANY_SESSIONS
     }
 
     private final Kind kind;

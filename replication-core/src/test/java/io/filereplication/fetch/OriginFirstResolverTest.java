@@ -69,7 +69,7 @@ class OriginFirstResolverTest {
     void anUnreachablePeerIsLastUntilItAnswers() {
         health.failed(ORIGIN);
         assertThat(candidates()).endsWith(ORIGIN);
-        health.answered(ORIGIN);
+        health.responded(ORIGIN);
         assertThat(candidates()).startsWith(ORIGIN);
         health.failed(ORIGIN);
         scheduler.advance(Duration.ofSeconds(30));
@@ -78,7 +78,7 @@ class OriginFirstResolverTest {
 
     @Test
     void aPeerThatRefusedOurProofRestsForAMinute() {
-        health.refusedProof(ORIGIN);
+        health.failedAuthentication(ORIGIN);
         health.failed(ORIGIN);
         scheduler.advance(Duration.ofSeconds(59));
         assertThat(candidates()).hasSize(3).doesNotContain(ORIGIN);

@@ -7,11 +7,11 @@ import io.filereplication.Sha256;
 import io.filereplication.loopback.MemoryTransport.Sent;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.wire.AnswerSealer;
 import io.filereplication.wire.MessageKind;
 import io.filereplication.wire.OtherBuild;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.ResponseSealer;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.wire.Unproven;
 import io.filereplication.wire.WireException;
@@ -66,7 +66,7 @@ class OtherServerTest extends AttackFixture {
     void aRefusedVersionIsNeitherSilenceNorAFailedProof() throws InterruptedException {
         State state = state();
         RefusalCode[] said = {RefusalCode.BUSY};
-        ServerSessions sessions = connectToAServerThat((sealer, answer) -> sealer.refuseAll(answer, said[0]));
+        ServerSessions sessions = connectToAServerThat((sealer, answer) -> sealer.rejectAll(answer, said[0]));
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.BUSY, 0);
         said[0] = RefusalCode.VERSION;
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNSUPPORTED_VERSION, 0);
@@ -84,7 +84,7 @@ class OtherServerTest extends AttackFixture {
         scheduler.advance(Duration.ofHours(2));
         network.connect(PEER, (request, out) -> {
             try {
-                out.send(OtherBuild.answerHello(ServingNode.credentials(PEER), request));
+                out.send(OtherBuild.handleHello(ServingNode.credentials(PEER), request));
             } catch (WireException e) {
                 throw new AssertionError("The hello was none", e);
             }
@@ -135,7 +135,7 @@ class OtherServerTest extends AttackFixture {
 
     /** Writes the answer of a server that knows the secret. */
     private interface Answering {
-        void answer(AnswerSealer sealer, ByteBuffer answer);
+        void answer(ResponseSealer sealer, ByteBuffer answer);
     }
 
     private ServerSessions connectToAServerThat(Answering answering) {
@@ -144,11 +144,11 @@ class OtherServerTest extends AttackFixture {
         network.connect(PEER, (request, out) -> {
             try {
                 if (ServerSessions.kindOf(request) == MessageKind.HELLO) {
-                    out.send(sessions.answerHello(request).answer());
+                    out.send(sessions.handleHello(request).response());
                     return;
                 }
                 ByteBuffer answer = ByteBuffer.allocate(1_000);
-                answering.answer(sessions.open(request).answer(), answer);
+                answering.answer(sessions.open(request).response(), answer);
                 out.send(answer.flip());
             } catch (WireException e) {
                 out.send(Unproven.message());

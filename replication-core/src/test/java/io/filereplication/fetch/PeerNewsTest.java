@@ -40,8 +40,8 @@ class PeerNewsTest {
             news.unreachable(PEER, "No way");
             time.advance(NodeLog.SUMMARY_INTERVAL.dividedBy(2));
         }
-        news.answered(PEER);
-        news.answered(PEER);
+        news.responded(PEER);
+        news.responded(PEER);
 
         assertThat(lines()).hasSize(2);
         assertThat(lines().get(0)).contains("INFO").contains("cannot reach n2").contains("No way");
@@ -50,7 +50,7 @@ class PeerNewsTest {
 
     @Test
     void aPeerThatIsWellIsNotMentioned() {
-        news.answered(PEER);
+        news.responded(PEER);
 
         assertThat(lines()).isEmpty();
     }
@@ -59,7 +59,7 @@ class PeerNewsTest {
     void aPeerThatGoesToAndFroIsMentionedOnceAMinute() {
         for (int i = 0; i < 600; i++) {
             news.unreachable(PEER, "No way");
-            news.answered(PEER);
+            news.responded(PEER);
             time.advance(NodeLog.SUMMARY_INTERVAL.dividedBy(60));
         }
 

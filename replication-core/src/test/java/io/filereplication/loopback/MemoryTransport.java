@@ -96,7 +96,7 @@ public final class MemoryTransport implements PeerTransport {
     }
 
     @Override
-    public Answer send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout) throws FetchException {
+    public Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout) throws FetchException {
         Service service = services.get(peer);
         if (closed || service == null) {
             throw new FetchException(FetchException.Kind.UNREACHABLE, "No way to " + peer);
@@ -126,7 +126,7 @@ public final class MemoryTransport implements PeerTransport {
         closed = true;
     }
 
-    private final class MemoryAnswer implements Answer {
+    private final class MemoryAnswer implements Response {
         private final Iterator<Sent> packets;
         private @Nullable Sent next;
         private long pauseNanos;

@@ -17,11 +17,11 @@ import io.filereplication.loopback.ServingNode;
 import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.store.PendingFile;
 import io.filereplication.testing.WatchedStore;
-import io.filereplication.wire.AnswerMessage;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.Unproven;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
@@ -79,20 +79,20 @@ class FileServerTest {
         return handshake.complete(serve(handshake.hello()).get(0));
     }
 
-    private List<AnswerMessage> ask(WantedRange... ranges) throws IOException, WireException {
+    private List<ResponseMessage> ask(WantedRange... ranges) throws IOException, WireException {
         return ask(connect(CLIENT), ranges);
     }
 
-    private List<AnswerMessage> ask(ClientSession session, WantedRange... ranges) throws IOException, WireException {
+    private List<ResponseMessage> ask(ClientSession session, WantedRange... ranges) throws IOException, WireException {
         ClientSession.Request request = session.request(List.of(ranges));
-        List<AnswerMessage> answer = new ArrayList<>();
+        List<ResponseMessage> answer = new ArrayList<>();
         for (ByteBuffer packet : serve(request.message())) {
             PacketReader messages = new PacketReader(List.of(packet));
             while (messages.hasNext()) {
-                answer.add(request.answer().next(messages));
+                answer.add(request.response().next(messages));
             }
         }
-        assertThat(request.answer().isOver()).isTrue();
+        assertThat(request.response().isOver()).isTrue();
         return answer;
     }
 
@@ -103,9 +103,10 @@ class FileServerTest {
         ClientSession.Request request = connect(CLIENT).hold(List.of(file));
         ByteBuffer packet = serve(request.message()).get(0);
 
-        assertThat(request.answer().next(new PacketReader(List.of(packet))))
-                .isEqualTo(new AnswerMessage.Held(List.of(HoldAnswer.held(node.manifest.round(), entry.sizeBytes()))));
-        assertThat(request.answer().isOver()).isTrue();
+        assertThat(request.response().next(new PacketReader(List.of(packet))))
+                .isEqualTo(
+                        new ResponseMessage.Held(List.of(HoldAnswer.held(node.manifest.round(), entry.sizeBytes()))));
+        assertThat(request.response().isOver()).isTrue();
         assertThat(node.held).containsExactly(file);
     }
 
@@ -115,13 +116,13 @@ class FileServerTest {
         ClientSession.Request request = connect(NodeId.of("stranger")).hold(List.of(file));
         ByteBuffer packet = serve(request.message()).get(0);
 
-        assertThat(request.answer().next(new PacketReader(List.of(packet))))
-                .isEqualTo(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+        assertThat(request.response().next(new PacketReader(List.of(packet))))
+                .isEqualTo(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         assertThat(node.held).isEmpty();
     }
 
     private void assertRefused(RefusalCode code, WantedRange range) throws IOException, WireException {
-        assertThat(ask(range)).containsExactly(new AnswerMessage.Refused(0, code), new AnswerMessage.Trailer());
+        assertThat(ask(range)).containsExactly(new ResponseMessage.Rejected(0, code), new ResponseMessage.Trailer());
     }
 
     private WantedRange range(long offset, long length) {
@@ -130,13 +131,13 @@ class FileServerTest {
 
     @Test
     void sendsARangeInChunksWithTheirPrefixDigests() throws Exception {
-        List<AnswerMessage> answer = ask(range(MIB, MIB + 10));
+        List<ResponseMessage> answer = ask(range(MIB, MIB + 10));
 
         assertThat(answer).hasSize(4);
         assertThat(answer.get(0))
-                .isEqualTo(new AnswerMessage.Acknowledged(
+                .isEqualTo(new ResponseMessage.Acknowledged(
                         0, SampleFiles.digests(content).upTo(MIB)));
-        AnswerMessage.Frame last = (AnswerMessage.Frame) answer.get(2);
+        ResponseMessage.Frame last = (ResponseMessage.Frame) answer.get(2);
         assertThat(last.offset()).isEqualTo(2 * MIB);
         assertThat(last.length()).isEqualTo(10);
         assertThat(last.prefixAtEnd()).isEqualTo(entry.sha256());
@@ -149,13 +150,13 @@ class FileServerTest {
     void acknowledgesAnEmptyFile() throws Exception {
         FileEntry empty = node.hold("empty", 6, new byte[0]);
         assertThat(ask(WantedRange.of(empty, 0, 0)))
-                .containsExactly(new AnswerMessage.Acknowledged(0, Sha256.OF_EMPTY), new AnswerMessage.Trailer());
+                .containsExactly(new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY), new ResponseMessage.Trailer());
     }
 
     @Test
     void saysWhetherItHoldsAFileWithoutSendingIt() throws Exception {
         assertThat(ask(range(0, 0)))
-                .containsExactly(new AnswerMessage.Acknowledged(0, Sha256.OF_EMPTY), new AnswerMessage.Trailer());
+                .containsExactly(new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY), new ResponseMessage.Trailer());
         node.files.remove(entry);
         assertRefused(RefusalCode.FILE_NOT_HERE, range(0, 0));
     }
@@ -209,9 +210,9 @@ class FileServerTest {
     }
 
     private void assertSent(FileEntry file, byte[] bytes) throws IOException, WireException {
-        List<AnswerMessage> answer = ask(WantedRange.of(file, 0, bytes.length));
+        List<ResponseMessage> answer = ask(WantedRange.of(file, 0, bytes.length));
         assertThat(answer).hasSize(3);
-        assertThat(((AnswerMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(bytes));
+        assertThat(((ResponseMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(bytes));
     }
 
     @Test
@@ -247,10 +248,10 @@ class FileServerTest {
     void aTruncatedFileIsRefusedOnTheWayAndVerified() throws Exception {
         node.files.putRotten(entry, content, SampleFiles.content(1, MIB + 100));
 
-        List<AnswerMessage> answer = ask(range(0, 2 * MIB + 10));
+        List<ResponseMessage> answer = ask(range(0, 2 * MIB + 10));
 
         assertThat(answer).hasSize(4);
-        assertThat(answer.get(2)).isEqualTo(new AnswerMessage.Refused(0, RefusalCode.FILE_NOT_HERE));
+        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
         assertThat(node.files.doubted()).containsExactly(entry.path());
         assertThat(node.reverified).containsExactly(entry);
     }
@@ -263,10 +264,10 @@ class FileServerTest {
                 throw new StorageException("a bad sector");
             }
         });
-        List<AnswerMessage> answer = ask(range(0, 2 * MIB), WantedRange.of(next, 0, 100));
+        List<ResponseMessage> answer = ask(range(0, 2 * MIB), WantedRange.of(next, 0, 100));
 
-        assertThat(answer.get(2)).isEqualTo(new AnswerMessage.Refused(0, RefusalCode.FILE_NOT_HERE));
-        assertThat(answer.get(3)).isInstanceOf(AnswerMessage.Acknowledged.class);
+        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
+        assertThat(answer.get(3)).isInstanceOf(ResponseMessage.Acknowledged.class);
         assertThat(answer).hasSize(6);
     }
 
@@ -291,9 +292,9 @@ class FileServerTest {
         ClientSession session = connect(CLIENT);
         assertThat(ask(session, range(0, 0))).hasSize(2);
         node.members.remove(CLIENT);
-        assertThat(ask(session, range(0, 0))).containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         node.members.clear();
-        assertThat(ask(session, range(0, 0))).containsExactly(new AnswerMessage.AllRefused(RefusalCode.BUSY));
+        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
         node.members.add(CLIENT);
         assertThat(ask(session, range(0, 0))).hasSize(2);
         assertThat(node.server().stats().refusals())
@@ -306,7 +307,7 @@ class FileServerTest {
     void whoIsNoMemberIsCountedButNotByName() throws Exception {
         NodeId joining = NodeId.of("n4");
         ClientSession session = connect(joining);
-        assertThat(ask(session, range(0, 0))).containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         ServeStats before = node.server().stats();
         assertThat(before.requests()).isEqualTo(1);
         assertThat(before.refused()).isEqualTo(1);
@@ -370,7 +371,7 @@ class FileServerTest {
         ServeCapacity.Usage before = node.capacity.usage();
         List<String> written = new ArrayList<>();
         List<ServeCapacity.Usage> fullest = new ArrayList<>();
-        List<List<AnswerMessage>> within = new ArrayList<>();
+        List<List<ResponseMessage>> within = new ArrayList<>();
 
         jam(strangers, 0, written, () -> {
             fullest.add(node.capacity.usage());
@@ -388,13 +389,13 @@ class FileServerTest {
         assertThat(within.get(1)).as("answer to a new session meanwhile").hasSize(2);
         assertThat(within.get(2))
                 .as("refusal to a member meanwhile")
-                .containsExactly(new AnswerMessage.AllRefused(RefusalCode.BUSY));
+                .containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
         assertThat(node.server().stats().unanswered()).isEqualTo(3);
         assertThat(node.server().stats().refusals())
                 .containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 7L), Map.entry(RefusalCode.BUSY, 1L));
         assertThat(node.capacity.usage()).isEqualTo(before);
         assertThat(ask(strangers.get(2), range(0, 0)))
-                .containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+                .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
     }
 
     /** Lesson 27: all open requests of five workers get their refusal, even if earlier answers are stuck. */
@@ -412,7 +413,7 @@ class FileServerTest {
         assertThat(written).filteredOn("1"::equals).hasSize(10);
         assertThat(written).as("refusals to the third member").doesNotContain("2");
         assertThat(node.server().stats().unanswered()).isEqualTo(3);
-        assertThat(ask(three, range(0, 0))).containsExactly(new AnswerMessage.AllRefused(RefusalCode.BUSY));
+        assertThat(ask(three, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
     }
 
     @Test
@@ -455,7 +456,7 @@ class FileServerTest {
     void admitsSoManyTransfersPerPeerAndInAll() throws Exception {
         ClientSession one = connect(CLIENT);
         ClientSession two = connect(NodeId.of("n3"));
-        List<List<AnswerMessage>> answers = new ArrayList<>();
+        List<List<ResponseMessage>> answers = new ArrayList<>();
         int[] depth = {0};
         node.files.onRead((path, position) -> {
             if (depth[0]++ < 4 && position == 0) {
@@ -469,7 +470,7 @@ class FileServerTest {
         });
         ask(one, range(0, 2 * MIB));
 
-        List<AnswerMessage> busy = List.of(new AnswerMessage.AllRefused(RefusalCode.BUSY));
+        List<ResponseMessage> busy = List.of(new ResponseMessage.AllRejected(RefusalCode.BUSY));
         assertThat(answers).hasSize(2);
         assertThat(answers.get(0)).as("third transfer of the first peer").isEqualTo(busy);
         assertThat(answers.get(1)).as("second transfer of the first peer").hasSize(4);
@@ -599,12 +600,12 @@ class FileServerTest {
         node.files.onRead((path, position) ->
                 scheduler.advance(path.equals(small.path()) ? Duration.ZERO : Duration.ofMillis(3_500)));
 
-        List<AnswerMessage> answer = ask(WantedRange.of(small, 0, 100), range(0, MIB));
+        List<ResponseMessage> answer = ask(WantedRange.of(small, 0, 100), range(0, MIB));
 
-        assertThat(answer.get(1)).isInstanceOf(AnswerMessage.Frame.class);
-        assertThat(answer.subList(3, 5)).containsOnly(new AnswerMessage.Wait());
-        assertThat(answer.get(5)).isInstanceOf(AnswerMessage.Frame.class);
-        assertThat(answer.get(6)).isEqualTo(new AnswerMessage.Trailer());
+        assertThat(answer.get(1)).isInstanceOf(ResponseMessage.Frame.class);
+        assertThat(answer.subList(3, 5)).containsOnly(new ResponseMessage.Wait());
+        assertThat(answer.get(5)).isInstanceOf(ResponseMessage.Frame.class);
+        assertThat(answer.get(6)).isEqualTo(new ResponseMessage.Trailer());
     }
 
     @Test
@@ -614,10 +615,10 @@ class FileServerTest {
             scheduler.advance(Duration.ofMillis(3_500));
         });
 
-        List<AnswerMessage> answer = ask(range(0, MIB));
+        List<ResponseMessage> answer = ask(range(0, MIB));
 
-        assertThat(answer.subList(1, 2)).containsOnly(new AnswerMessage.Wait());
-        assertThat(answer.get(answer.size() - 1)).isEqualTo(new AnswerMessage.Trailer());
+        assertThat(answer.subList(1, 2)).containsOnly(new ResponseMessage.Wait());
+        assertThat(answer.get(answer.size() - 1)).isEqualTo(new ResponseMessage.Trailer());
     }
 
     @Test

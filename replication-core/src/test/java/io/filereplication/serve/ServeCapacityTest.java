@@ -8,13 +8,13 @@ import io.filereplication.NodeId;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.loopback.SteppedScheduler;
-import io.filereplication.wire.AnswerMessage;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.io.IOException;
@@ -36,7 +36,7 @@ class ServeCapacityTest {
     /** Two transfers, one for each peer, and two more for small requests. */
     private static final ServeConfig CONFIG = new ServeConfig(2, 1, 2);
 
-    private static final List<AnswerMessage> BUSY = List.of(new AnswerMessage.AllRefused(RefusalCode.BUSY));
+    private static final List<ResponseMessage> BUSY = List.of(new ResponseMessage.AllRejected(RefusalCode.BUSY));
 
     private final SteppedScheduler scheduler = new SteppedScheduler();
     private final ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER, OTHER), CONFIG, scheduler);
@@ -56,7 +56,7 @@ class ServeCapacityTest {
     void bulkLeavesRoomForSmallRequests() throws Exception {
         ClientSession one = connect(node.server(), CLIENT);
         ClientSession two = connect(node.server(), OTHER);
-        List<List<AnswerMessage>> within = new ArrayList<>();
+        List<List<ResponseMessage>> within = new ArrayList<>();
         whileServing(
                 node.server(),
                 one,
@@ -77,7 +77,7 @@ class ServeCapacityTest {
         ClientSession one = connect(node.server(), CLIENT);
         ClientSession two = connect(node.server(), OTHER);
         WantedRange little = WantedRange.of(small, 0, 100);
-        List<List<AnswerMessage>> within = new ArrayList<>();
+        List<List<ResponseMessage>> within = new ArrayList<>();
         whileServing(
                 node.server(),
                 one,
@@ -108,7 +108,7 @@ class ServeCapacityTest {
             ClientSession here = connect(node.server(), CLIENT);
             ClientSession there =
                     connect(second, new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, otherGroup, CLIENT));
-            List<List<AnswerMessage>> within = new ArrayList<>();
+            List<List<ResponseMessage>> within = new ArrayList<>();
             whileServing(node.server(), here, bulk(), () -> within.add(ask(second, there, bulk())));
 
             assertThat(within).containsExactly(BUSY);
@@ -123,7 +123,7 @@ class ServeCapacityTest {
     @Test
     void whilePausedEveryRequestIsBusyAndTransfersGoOn() throws Exception {
         ClientSession session = connect(node.server(), CLIENT);
-        List<AnswerMessage> begunBefore =
+        List<ResponseMessage> begunBefore =
                 whileServing(node.server(), session, bulk(), () -> node.server().pause());
 
         assertThat(begunBefore).hasSize(4);
@@ -204,13 +204,13 @@ class ServeCapacityTest {
         return handshake.complete(packets.get(0));
     }
 
-    private static List<AnswerMessage> ask(FileServer server, ClientSession session, WantedRange range)
+    private static List<ResponseMessage> ask(FileServer server, ClientSession session, WantedRange range)
             throws IOException, WireException {
         return whileServing(server, session, range, () -> {});
     }
 
     /** Returns the answer. Runs {@code step} while the first packet is sent. */
-    private static List<AnswerMessage> whileServing(
+    private static List<ResponseMessage> whileServing(
             FileServer server, ClientSession session, WantedRange range, Step step) throws IOException, WireException {
         ClientSession.Request request = session.request(List.of(range));
         List<ByteBuffer> packets = new ArrayList<>();
@@ -224,11 +224,11 @@ class ServeCapacityTest {
                 }
             }
         });
-        List<AnswerMessage> answer = new ArrayList<>();
+        List<ResponseMessage> answer = new ArrayList<>();
         for (ByteBuffer packet : packets) {
             PacketReader messages = new PacketReader(List.of(packet));
             while (messages.hasNext()) {
-                answer.add(request.answer().next(messages));
+                answer.add(request.response().next(messages));
             }
         }
         return answer;

@@ -14,7 +14,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One request and the messages that come back, with everything that can happen to them on the way. */
-final class Exchange implements PeerTransport.Answer {
+final class Exchange implements PeerTransport.Response {
     /** Messages under way, from which on the sender waits for the reader. */
     static final int WINDOW = 4;
 

@@ -71,7 +71,7 @@ final class Network {
         }
 
         @Override
-        public Answer send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
+        public Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
                 throws FetchException, InterruptedException {
             kernel.throwIfInterrupted();
             kernel.step("send", request.remaining());

@@ -39,13 +39,13 @@ class AnswerAdversaryTest {
             throws WireException {
         assertThat(Wired.read(Wired.reader(COUNTER, Wired.TWO_FILES), Wired.answer(COUNTER)))
                 .hasSize(6);
-        AnswerReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
+        ResponseReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
         Wired.read(reader, packets.subList(0, index));
         assertThatThrownBy(() -> Wired.read(reader, packets.subList(index, index + 1)))
                 .is(Wired.ofKind(type))
                 .isInstanceOfSatisfying(
                         WireException.class, e -> assertThat(e.proofFailure()).isEqualTo(reason));
-        AnswerReader again = Wired.reader(COUNTER, Wired.TWO_FILES);
+        ResponseReader again = Wired.reader(COUNTER, Wired.TWO_FILES);
         Wired.read(again, Wired.answer(COUNTER));
         assertThat(again.isOver()).isTrue();
     }
@@ -54,17 +54,17 @@ class AnswerAdversaryTest {
     void anHonestAnswerIsReadInAnyPackets() throws WireException {
         ByteArrayOutputStream joined = new ByteArrayOutputStream();
         Wired.answer(COUNTER).forEach(joined::writeBytes);
-        List<AnswerMessage> messages =
+        List<ResponseMessage> messages =
                 Wired.read(Wired.reader(COUNTER, Wired.TWO_FILES), List.of(joined.toByteArray()));
 
         assertThat(messages).hasSize(6);
-        assertThat(messages.get(0)).isEqualTo(new AnswerMessage.Acknowledged(0, Sha256.OF_EMPTY));
-        assertThat(messages.get(1)).isInstanceOfSatisfying(AnswerMessage.Frame.class, frame -> {
+        assertThat(messages.get(0)).isEqualTo(new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY));
+        assertThat(messages.get(1)).isInstanceOfSatisfying(ResponseMessage.Frame.class, frame -> {
             assertThat(frame.length()).isEqualTo(10);
             assertThat(frame.prefixAtEnd()).isEqualTo(Wired.sha256(4));
             assertThat(frame.data()).containsExactly(ByteBuffer.wrap(Wired.bytes(10, 42)));
         });
-        assertThat(messages.get(5)).isEqualTo(new AnswerMessage.Trailer());
+        assertThat(messages.get(5)).isEqualTo(new ResponseMessage.Trailer());
     }
 
     @Test
@@ -77,7 +77,7 @@ class AnswerAdversaryTest {
                     ByteBuffer.wrap(all, 0, cut / 2),
                     ByteBuffer.wrap(all, cut / 2, cut - cut / 2),
                     ByteBuffer.wrap(all, cut, all.length - cut)));
-            AnswerReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
+            ResponseReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
             while (packet.hasNext()) {
                 reader.next(packet);
             }
@@ -156,7 +156,7 @@ class AnswerAdversaryTest {
     @Test
     void theUniformRefusalMeansSomethingOnlyAtTheBeginning() throws WireException {
         byte[] unproven = Wired.copy(Unproven.message());
-        assertRefusedAt(0, List.of(unproven), Kind.SESSION_REFUSED, ProofFailure.MALFORMED);
+        assertRefusedAt(0, List.of(unproven), Kind.SESSION_REJECTED, ProofFailure.MALFORMED);
         List<byte[]> packets = new ArrayList<>(Wired.answer(COUNTER));
         packets.add(1, unproven);
         assertRefusedAt(1, packets, ProofFailure.MALFORMED);
@@ -165,7 +165,7 @@ class AnswerAdversaryTest {
     @Test
     void nothingFollowsTheTrailer() throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
-        AnswerSealer sealer = Wired.sealer(COUNTER);
+        ResponseSealer sealer = Wired.sealer(COUNTER);
         ByteBuffer out = ByteBuffer.allocate(2_000);
         for (int i = 0; i < 7; i++) {
             out.clear();
@@ -178,34 +178,34 @@ class AnswerAdversaryTest {
     @Test
     void anAuthenticPeerCannotBreakTheOrderOfAnAnswer() throws WireException {
         ByteBuffer out = ByteBuffer.allocate(2_000);
-        AnswerSealer early = Wired.sealer(COUNTER);
+        ResponseSealer early = Wired.sealer(COUNTER);
         early.trailer(out);
         assertMalformed(out);
 
         out.clear();
-        AnswerSealer wrongItem = Wired.sealer(COUNTER);
+        ResponseSealer wrongItem = Wired.sealer(COUNTER);
         wrongItem.acknowledgement(out, 1, 0, 20, Sha256.OF_EMPTY);
         assertMalformed(out);
 
         out.clear();
-        AnswerSealer wrongRange = Wired.sealer(COUNTER);
+        ResponseSealer wrongRange = Wired.sealer(COUNTER);
         wrongRange.acknowledgement(out, 0, 0, 11, Sha256.OF_EMPTY);
         assertMalformed(out);
 
         out.clear();
-        AnswerSealer noAcknowledgement = Wired.sealer(COUNTER);
+        ResponseSealer noAcknowledgement = Wired.sealer(COUNTER);
         noAcknowledgement.frameHeader(out, 0, 0, 10, Sha256.OF_EMPTY);
         assertMalformed(out.put(new byte[10]));
 
         for (int length : new int[] {-1, 0, 9, 11, Integer.MAX_VALUE, Integer.MIN_VALUE}) {
             out.clear();
-            AnswerSealer wrongLength = Wired.sealer(COUNTER);
+            ResponseSealer wrongLength = Wired.sealer(COUNTER);
             wrongLength.acknowledgement(out, 0, 0, 10, Sha256.OF_EMPTY);
             wrongLength.frameHeader(out, 0, 0, length, Sha256.OF_EMPTY);
             assertMalformed(out.put(new byte[20]));
         }
         out.clear();
-        AnswerSealer refusesTwice = Wired.sealer(COUNTER);
+        ResponseSealer refusesTwice = Wired.sealer(COUNTER);
         refusesTwice.refusal(out, 0, RefusalCode.BUSY);
         refusesTwice.refusal(out, 0, RefusalCode.BUSY);
         assertMalformed(out);
@@ -218,19 +218,19 @@ class AnswerAdversaryTest {
     @Test
     void aFileMayBeRefusedOnTheWay() throws WireException {
         ByteBuffer out = ByteBuffer.allocate(2_000);
-        AnswerSealer sealer = Wired.sealer(COUNTER);
+        ResponseSealer sealer = Wired.sealer(COUNTER);
         sealer.acknowledgement(out, 0, 0, 10, Sha256.OF_EMPTY);
         sealer.refusal(out, 0, RefusalCode.FILE_NOT_HERE);
         sealer.refusal(out, 1, RefusalCode.BAD_OFFSET);
         sealer.trailer(out);
-        AnswerReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
+        ResponseReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
 
         assertThat(Wired.read(reader, List.of(Wired.copy(out.flip()))))
                 .containsExactly(
-                        new AnswerMessage.Acknowledged(0, Sha256.OF_EMPTY),
-                        new AnswerMessage.Refused(0, RefusalCode.FILE_NOT_HERE),
-                        new AnswerMessage.Refused(1, RefusalCode.BAD_OFFSET),
-                        new AnswerMessage.Trailer());
+                        new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY),
+                        new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE),
+                        new ResponseMessage.Rejected(1, RefusalCode.BAD_OFFSET),
+                        new ResponseMessage.Trailer());
         assertThat(reader.isOver()).isTrue();
     }
 
@@ -243,10 +243,10 @@ class AnswerAdversaryTest {
             assertThat(RefusalCode.of(code.number())).isEqualTo(code);
         }
         ByteBuffer out = ByteBuffer.allocate(200);
-        Wired.sealer(COUNTER).refuseAll(out, RefusalCode.NOT_MEMBER);
-        AnswerReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
+        Wired.sealer(COUNTER).rejectAll(out, RefusalCode.NOT_MEMBER);
+        ResponseReader reader = Wired.reader(COUNTER, Wired.TWO_FILES);
         assertThat(Wired.read(reader, List.of(Wired.copy(out.flip()))))
-                .containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+                .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         assertThat(reader.isOver()).isTrue();
     }
 }

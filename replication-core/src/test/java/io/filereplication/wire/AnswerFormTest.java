@@ -15,7 +15,7 @@ class AnswerFormTest {
     private static final long COUNTER = 3;
 
     /** Reads an answer that refuses its only item, and returns the message after the refusal. */
-    private static AnswerMessage afterARefusal(MessageKind kind, int item, byte[] body) throws WireException {
+    private static ResponseMessage afterARefusal(MessageKind kind, int item, byte[] body) throws WireException {
         ByteBuffer out = ByteBuffer.allocate(500);
         Wired.sealer(COUNTER).refusal(out, 0, RefusalCode.BUSY);
         int start = out.position();
@@ -23,7 +23,7 @@ class AnswerFormTest {
         new SessionId(5, 6).write(out);
         out.putLong(COUNTER).putLong(1).put(body);
         Wired.keys(10).tagger(kind).update(out, start, out.position()).finish(out);
-        AnswerReader reader = Wired.reader(COUNTER, List.of(Wired.wanted("a", 10)));
+        ResponseReader reader = Wired.reader(COUNTER, List.of(Wired.wanted("a", 10)));
         return Wired.read(reader, List.of(Wired.copy(out.flip()))).get(1);
     }
 
@@ -31,7 +31,7 @@ class AnswerFormTest {
     @ValueSource(ints = {0, 1, 255, 256, 0x7fff, 0x8000, 0xfffe})
     void aWaitConcernsNoFile(int item) throws WireException {
         byte[] nothing = {};
-        assertThat(afterARefusal(MessageKind.WAIT, 0xffff, nothing)).isEqualTo(new AnswerMessage.Wait());
+        assertThat(afterARefusal(MessageKind.WAIT, 0xffff, nothing)).isEqualTo(new ResponseMessage.Wait());
         assertThatThrownBy(() -> afterARefusal(MessageKind.WAIT, item, nothing)).is(Wired.ofKind(Kind.MALFORMED));
     }
 
@@ -39,7 +39,7 @@ class AnswerFormTest {
     @ValueSource(ints = {0, 1, 255, 256, 0x7fff, 0x8000, 0xfffe})
     void aTrailerConcernsNoFile(int item) throws WireException {
         byte[] noBytes = new byte[8];
-        assertThat(afterARefusal(MessageKind.TRAILER, 0xffff, noBytes)).isEqualTo(new AnswerMessage.Trailer());
+        assertThat(afterARefusal(MessageKind.TRAILER, 0xffff, noBytes)).isEqualTo(new ResponseMessage.Trailer());
         assertThatThrownBy(() -> afterARefusal(MessageKind.TRAILER, item, noBytes))
                 .is(Wired.ofKind(Kind.MALFORMED));
     }

@@ -273,7 +273,7 @@ class ClusterSecretsTest {
         Wired wired = new Wired();
         ClientHandshake handshake = wired.hello();
         ClientSession session =
-                handshake.complete(wired.server.answerHello(handshake.hello()).answer());
+                handshake.complete(wired.server.handleHello(handshake.hello()).response());
         ProvenRequest request = wired.server.open(Wired.request(session));
         ClusterSecrets secrets = ClusterSecrets.of("k1", RAW.getBytes(StandardCharsets.UTF_8));
         List<Object> objects = List.of(
@@ -284,7 +284,7 @@ class ClusterSecretsTest {
                 session,
                 session.request(List.of(Wired.wanted("a", 1))),
                 request,
-                request.answer(),
+                request.response(),
                 wired.server,
                 Wired.keys(10));
         String shown = objects.toString();

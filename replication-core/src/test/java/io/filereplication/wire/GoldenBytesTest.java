@@ -35,7 +35,7 @@ class GoldenBytesTest {
         return Hello.write(1, 1, CLIENT_NONCE, "k1", Wired.CLIENT, SCHEDULE.helloKey(CLIENT_NONCE));
     }
 
-    private static String sealed(Consumer<AnswerSealer> write, ByteBuffer out) {
+    private static String sealed(Consumer<ResponseSealer> write, ByteBuffer out) {
         write.accept(Wired.sealer(9));
         return hex(out.flip());
     }
@@ -49,8 +49,8 @@ class GoldenBytesTest {
 
     @Test
     void helloAnswer() {
-        byte[] answer = HelloAnswer.write(
-                hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloAnswerKey(CLIENT_NONCE, SERVER_NONCE));
+        byte[] answer = HelloResponse.write(
+                hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloResponseKey(CLIENT_NONCE, SERVER_NONCE));
         assertThat(hex(ByteBuffer.wrap(answer)))
                 .isEqualTo("46524550" + "01" + "02" + "01" + "01" + "50".repeat(32) + "0000000000000005"
                         + "0000000000000006" + "01"

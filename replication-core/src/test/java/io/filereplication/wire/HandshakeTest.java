@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.wire.KeySchedule.Ends;
-import io.filereplication.wire.ServerSessions.AnsweredHello;
+import io.filereplication.wire.ServerSessions.HelloResult;
 import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -55,7 +55,7 @@ class HandshakeTest {
         wired.connect();
         ByteBuffer hello = wired.hello(stranger).hello();
 
-        assertThatThrownBy(() -> wired.server.answerHello(hello)).is(Wired.ofKind(Kind.FORGED));
+        assertThatThrownBy(() -> wired.server.handleHello(hello)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.unproven()).isEqualTo(1);
 
         wired.connect();
@@ -75,7 +75,7 @@ class HandshakeTest {
         int unproven = wired.server.unproven();
         ByteBuffer attacked =
                 ByteBuffer.wrap(attack.apply(Wired.copy(wired.hello().hello())));
-        assertThatThrownBy(() -> wired.server.answerHello(attacked)).is(Wired.ofKind(reason));
+        assertThatThrownBy(() -> wired.server.handleHello(attacked)).is(Wired.ofKind(reason));
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(proven, unproven);
         wired.server.open(Wired.request(wired.connect()));
     }
@@ -84,7 +84,7 @@ class HandshakeTest {
     private void assertAnswerRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         ClientHandshake handshake = wired.hello();
-        byte[] answer = Wired.copy(wired.server.answerHello(handshake.hello()).answer());
+        byte[] answer = Wired.copy(wired.server.handleHello(handshake.hello()).response());
         ByteBuffer attacked = ByteBuffer.wrap(attack.apply(answer.clone()));
         assertThatThrownBy(() -> handshake.complete(attacked)).is(Wired.ofKind(reason));
         wired.server.open(Wired.request(handshake.complete(ByteBuffer.wrap(answer))));
@@ -101,7 +101,7 @@ class HandshakeTest {
     @Test
     void anAnswerToAnotherHelloIsRefused() throws WireException {
         byte[] other =
-                Wired.copy(wired.server.answerHello(wired.hello().hello()).answer());
+                Wired.copy(wired.server.handleHello(wired.hello().hello()).response());
         wired.pass(60);
         assertAnswerRefused(answer -> other, Kind.FORGED);
     }
@@ -111,26 +111,26 @@ class HandshakeTest {
         ClientHandshake handshake = wired.hello();
         assertAnswerRefused(answer -> Wired.copy(handshake.hello()), Kind.MALFORMED);
         ServerSessions ourselves = new ServerSessions(wired.client, () -> wired.members, wired.now::get, wired.random);
-        assertThatThrownBy(() -> ourselves.answerHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
+        assertThatThrownBy(() -> ourselves.handleHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
         assertThat(ourselves.unproven()).isZero();
     }
 
     @Test
     void theUniformRefusalIsTold() throws WireException {
-        assertAnswerRefused(answer -> Wired.copy(Unproven.message()), Kind.SESSION_REFUSED);
+        assertAnswerRefused(answer -> Wired.copy(Unproven.message()), Kind.SESSION_REJECTED);
     }
 
     @Test
     void aHelloThatIsRepeatedGetsNoSecondSession() throws WireException {
         ClientHandshake handshake = wired.hello();
-        AnsweredHello first = wired.server.answerHello(handshake.hello());
-        AnsweredHello again = wired.server.answerHello(handshake.hello());
+        HelloResult first = wired.server.handleHello(handshake.hello());
+        HelloResult again = wired.server.handleHello(handshake.hello());
         assertThat(first.opensSession()).isTrue();
-        assertThat(again).isEqualTo(new AnsweredHello(first.answer(), false));
+        assertThat(again).isEqualTo(new HelloResult(first.response(), false));
         assertThat(wired.server.unproven()).isEqualTo(1);
 
-        wired.server.open(Wired.request(handshake.complete(first.answer())));
-        assertThatThrownBy(() -> wired.server.answerHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
+        wired.server.open(Wired.request(handshake.complete(first.response())));
+        assertThatThrownBy(() -> wired.server.handleHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.unproven()).isZero();
     }
 
@@ -138,9 +138,9 @@ class HandshakeTest {
     void buildsWithoutACommonVersionSaySo() throws WireException {
         ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 2, 3);
 
-        assertThat(wired.server.answerHello(newer.hello()).opensSession()).isFalse();
+        assertThat(wired.server.handleHello(newer.hello()).opensSession()).isFalse();
         assertThatThrownBy(() ->
-                        newer.complete(wired.server.answerHello(newer.hello()).answer()))
+                        newer.complete(wired.server.handleHello(newer.hello()).response()))
                 .is(Wired.ofKind(Kind.NO_COMMON_VERSION))
                 .hasMessageContaining("2 to 3")
                 .hasMessageContaining("1 to 1");
@@ -167,23 +167,24 @@ class HandshakeTest {
         byte[] nonce = Wired.bytes(32, 7);
         KeySchedule schedule =
                 new KeySchedule(new ClusterSecret("k1", Wired.SECRET), wired.client.asClientOf(Wired.SERVER));
-        SecretKeySpec key = schedule.helloAnswerKey(hello.nonce(), nonce);
-        ByteBuffer answer = ByteBuffer.wrap(HelloAnswer.write(hello, nonce, session, chosen, key));
+        SecretKeySpec key = schedule.helloResponseKey(hello.nonce(), nonce);
+        ByteBuffer answer = ByteBuffer.wrap(HelloResponse.write(hello, nonce, session, chosen, key));
         answer.put(6, (byte) 1).put(7, (byte) highest);
         new Tagger(key)
                 .update(hello.message(), 0, hello.message().limit())
-                .update(answer, 0, HelloAnswer.BYTES - Protocol.TAG_BYTES)
-                .finish(answer.position(HelloAnswer.BYTES - Protocol.TAG_BYTES));
+                .update(answer, 0, HelloResponse.BYTES - Protocol.TAG_BYTES)
+                .finish(answer.position(HelloResponse.BYTES - Protocol.TAG_BYTES));
         return handshake.complete(answer.flip());
     }
 
     @Test
     void anAnswerNamesASessionExactlyIfItOpensOne() throws WireException {
         SessionId none = new SessionId(0, 0);
-        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_VERSION, 1, none)).is(Wired.ofKind(Kind.NO_COMMON_VERSION));
-        assertThatThrownBy(() -> connectTo(HelloAnswer.NO_ROOM, 3, none)).is(Wired.ofKind(Kind.NO_ROOM));
+        assertThatThrownBy(() -> connectTo(HelloResponse.NO_VERSION, 1, none)).is(Wired.ofKind(Kind.NO_COMMON_VERSION));
+        assertThatThrownBy(() -> connectTo(HelloResponse.TOO_MANY_SESSIONS, 3, none))
+                .is(Wired.ofKind(Kind.TOO_MANY_SESSIONS));
         assertThat(connectTo(3, 3)).isNotNull();
-        for (int without : new int[] {HelloAnswer.NO_VERSION, HelloAnswer.NO_ROOM}) {
+        for (int without : new int[] {HelloResponse.NO_VERSION, HelloResponse.TOO_MANY_SESSIONS}) {
             assertThatThrownBy(() -> connectTo(without, 3)).is(Wired.ofKind(Kind.MALFORMED));
         }
         assertThatThrownBy(() -> connectTo(3, 3, none)).is(Wired.ofKind(Kind.MALFORMED));
@@ -199,7 +200,7 @@ class HandshakeTest {
         hello.put((byte) keyId).put("k".repeat(keyId).getBytes(StandardCharsets.US_ASCII));
         hello.put((byte) nodeId).put("n".repeat(nodeId).getBytes(StandardCharsets.US_ASCII));
         ByteBuffer message = hello.clear();
-        assertThatThrownBy(() -> wired.server.answerHello(message))
+        assertThatThrownBy(() -> wired.server.handleHello(message))
                 .isInstanceOfSatisfying(
                         WireException.class, e -> assertThat(e.proofFailure()).isEqualTo(expected));
         wired.server.open(Wired.request(wired.connect()));
@@ -209,7 +210,7 @@ class HandshakeTest {
     void aNewerBuildAgreesOnOurVersion() throws WireException {
         ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 1, 200);
         ClientSession session =
-                newer.complete(wired.server.answerHello(newer.hello()).answer());
+                newer.complete(wired.server.handleHello(newer.hello()).response());
         assertThat(wired.server.open(Wired.request(session)).hasSessionsVersion())
                 .isTrue();
     }
@@ -246,13 +247,13 @@ class HandshakeTest {
 
     @Test
     void everyFlippedBitAndTruncationOfAnAnswerIsRefused() throws WireException {
-        for (int bit = 0; bit < HelloAnswer.BYTES * 8; bit++) {
+        for (int bit = 0; bit < HelloResponse.BYTES * 8; bit++) {
             boolean none = bit / 8 < 6;
             assertAnswerRefused(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
         }
-        for (int length = 0; length <= HelloAnswer.BYTES + 1; length++) {
+        for (int length = 0; length <= HelloResponse.BYTES + 1; length++) {
             int bytes = length;
-            if (bytes != HelloAnswer.BYTES) {
+            if (bytes != HelloResponse.BYTES) {
                 assertAnswerRefused(answer -> Arrays.copyOf(answer, bytes), Kind.MALFORMED);
             }
         }
@@ -276,8 +277,8 @@ class HandshakeTest {
     @Test
     void aRequestOfANewerVersionIsAuthenticButNotTheSessions() throws WireException {
         ClientHandshake handshake = wired.hello();
-        HelloAnswer answer =
-                HelloAnswer.read(wired.server.answerHello(handshake.hello()).answer());
+        HelloResponse answer =
+                HelloResponse.read(wired.server.handleHello(handshake.hello()).response());
         SessionKeys keys = new KeySchedule(
                         new ClusterSecret("k1", Wired.SECRET),
                         new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER))

@@ -58,7 +58,7 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     void isRefusedInsideItsSession(String name, RefusalCode expected, Lie lie) throws Exception {
         State state = state();
         assertThat(ask(lie.range(this)))
-                .containsExactly(new AnswerMessage.Refused(0, expected), new AnswerMessage.Trailer());
+                .containsExactly(new ResponseMessage.Rejected(0, expected), new ResponseMessage.Trailer());
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(expected, 1L));
         assertAllIsAsIn(state);
     }
@@ -72,7 +72,7 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
         ClientHandshake handshake = new ClientHandshake(ServingNode.credentials(stranger), SERVER, random);
         session = handshake.complete(serve(Wired.copy(handshake.hello())).get(0));
         for (int i = 0; i < 2; i++) {
-            assertThat(ask(wanted())).containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+            assertThat(ask(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         }
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 2L));
         assertThat(node.server().stats().peers()).containsOnlyKeys(CLIENT);
@@ -90,7 +90,7 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     void whoWasRemovedGetsNothing() throws Exception {
         State state = state();
         node.members.remove(CLIENT);
-        assertThat(ask(wanted())).containsExactly(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+        assertThat(ask(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 1L));
         // Its session counts as unproven again.
         assertNothingIsLeft(state.with(state.proven() - 1, 1));
@@ -116,7 +116,8 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
         State state = state();
 
         assertThat(member.answerTo(path, wanted()))
-                .containsExactly(new AnswerMessage.Refused(0, RefusalCode.INVALID_PATH), new AnswerMessage.Trailer());
+                .containsExactly(
+                        new ResponseMessage.Rejected(0, RefusalCode.INVALID_PATH), new ResponseMessage.Trailer());
 
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.INVALID_PATH, 1L));
         assertThat(member.answerTo("a/b", wanted())).hasSize(3);
@@ -168,7 +169,7 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     @MethodSource("senselessRequests")
     void aRequestThatMakesNoSenseIsRefusedAsAWhole(String name, Edit edit) throws Exception {
         assertRefusedUnderAValidTag(
-                1, edit, RefusalCode.MALFORMED, new AnswerMessage.AllRefused(RefusalCode.MALFORMED));
+                1, edit, RefusalCode.MALFORMED, new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
     }
 
     static Stream<Arguments> senselessItems() {
@@ -210,7 +211,7 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     @MethodSource("senselessItems")
     void aFileThatMakesNoSenseIsRefused(String name, RefusalCode expected, Edit edit) throws Exception {
         assertRefusedUnderAValidTag(
-                1, edit, expected, new AnswerMessage.Refused(0, expected), new AnswerMessage.Trailer());
+                1, edit, expected, new ResponseMessage.Rejected(0, expected), new ResponseMessage.Trailer());
     }
 
     /** A peer with another version gets a specific refusal, not the answer for strangers. */
@@ -221,10 +222,10 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
                 version,
                 item -> Body.of(1, item),
                 RefusalCode.VERSION,
-                new AnswerMessage.AllRefused(RefusalCode.VERSION));
+                new ResponseMessage.AllRejected(RefusalCode.VERSION));
     }
 
-    private void assertRefusedUnderAValidTag(int version, Edit edit, RefusalCode expected, AnswerMessage... answer)
+    private void assertRefusedUnderAValidTag(int version, Edit edit, RefusalCode expected, ResponseMessage... answer)
             throws IOException, WireException {
         RawRequest member = new RawRequest(node, random);
         byte[] honest = RawRequest.item(0, entry.path().toUtf8(), wanted());

@@ -7,15 +7,15 @@ public final class OtherBuild {
     private OtherBuild() {}
 
     /** Returns the authentic answer "no common version" to {@code hello}. */
-    public static ByteBuffer answerHello(Credentials server, ByteBuffer hello) throws WireException {
+    public static ByteBuffer handleHello(Credentials server, ByteBuffer hello) throws WireException {
         Hello said = Hello.read(hello);
         KeySchedule schedule = new KeySchedule(server.secrets().primary(), server.asServerOf(said.client));
         byte[] nonce = new byte[Protocol.NONCE_BYTES];
-        return ByteBuffer.wrap(HelloAnswer.write(
+        return ByteBuffer.wrap(HelloResponse.write(
                 said,
                 nonce,
                 new SessionId(0, 0),
-                HelloAnswer.NO_VERSION,
-                schedule.helloAnswerKey(said.nonce(), nonce)));
+                HelloResponse.NO_VERSION,
+                schedule.helloResponseKey(said.nonce(), nonce)));
     }
 }

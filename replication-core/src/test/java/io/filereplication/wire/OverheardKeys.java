@@ -24,13 +24,13 @@ public final class OverheardKeys {
             KeySchedule schedule = new KeySchedule(secret, server.asServerOf(hello.client));
             keys.add(schedule.helloKey(hello.nonce()).getEncoded());
             for (ByteBuffer answered : messages(fromServer, MessageKind.HELLO_ANSWER)) {
-                if (answered.remaining() < HelloAnswer.BYTES) {
+                if (answered.remaining() < HelloResponse.BYTES) {
                     continue;
                 }
-                ByteBuffer whole = answered.slice(0, HelloAnswer.BYTES);
-                HelloAnswer answer = HelloAnswer.read(whole);
-                var answerKey = schedule.helloAnswerKey(hello.nonce(), answer.nonce());
-                if (HelloAnswer.isTaggedWith(answerKey, hello, whole)) {
+                ByteBuffer whole = answered.slice(0, HelloResponse.BYTES);
+                HelloResponse answer = HelloResponse.read(whole);
+                var answerKey = schedule.helloResponseKey(hello.nonce(), answer.nonce());
+                if (HelloResponse.isTaggedWith(answerKey, hello, whole)) {
                     keys.add(answerKey.getEncoded());
                     SessionKeys session =
                             schedule.sessionKeys(answer.version, hello.nonce(), answer.nonce(), answer.sessionId);

@@ -27,7 +27,7 @@ final class RawRequest {
     RawRequest(FileServer server, NodeId self, Random random) throws IOException, WireException {
         this.server = server;
         ByteBuffer hello = new ClientHandshake(ServingNode.credentials(CLIENT), self, random).hello();
-        HelloAnswer answer = HelloAnswer.read(serve(hello).get(0));
+        HelloResponse answer = HelloResponse.read(serve(hello).get(0));
         this.id = answer.sessionId;
         this.keys = new KeySchedule(
                         ServingNode.secrets().primary(),
@@ -45,22 +45,22 @@ final class RawRequest {
     }
 
     /** Returns the answer to a request for {@code wanted} with this path, which may be invalid. */
-    List<AnswerMessage> answerTo(String path, WantedRange wanted) throws IOException, WireException {
+    List<ResponseMessage> answerTo(String path, WantedRange wanted) throws IOException, WireException {
         return answerTo(1, 1, item(0, path.getBytes(StandardCharsets.UTF_8), wanted), wanted);
     }
 
     /** Returns the answer to a request with this version, number of files and body. */
-    List<AnswerMessage> answerTo(int version, int count, byte[] body, WantedRange wanted)
+    List<ResponseMessage> answerTo(int version, int count, byte[] body, WantedRange wanted)
             throws IOException, WireException {
         List<ByteBuffer> packets = serve(version, MessageKind.REQUEST, count, ++counter, body);
-        AnswerReader reader = new AnswerReader(1, id, counter, keys, MessageKind.REQUEST, 1, List.of(wanted));
+        ResponseReader reader = new ResponseReader(1, id, counter, keys, MessageKind.REQUEST, 1, List.of(wanted));
         return Wired.read(reader, packets.stream().map(Wired::copy).toList());
     }
 
     /** Returns the answer to a question for snapshots with this number of files and body. */
-    AnswerMessage answerToQuestion(int count, byte[] body) throws IOException, WireException {
+    ResponseMessage answerToQuestion(int count, byte[] body) throws IOException, WireException {
         List<ByteBuffer> packets = serve(1, MessageKind.SNAPSHOTS, count, ++counter, body);
-        AnswerReader reader = new AnswerReader(1, id, counter, keys, MessageKind.SNAPSHOTS, 0, List.of());
+        ResponseReader reader = new ResponseReader(1, id, counter, keys, MessageKind.SNAPSHOTS, 0, List.of());
         return reader.next(new PacketReader(packets));
     }
 

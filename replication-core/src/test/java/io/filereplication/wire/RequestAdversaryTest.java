@@ -254,7 +254,7 @@ class RequestAdversaryTest {
             }
             ByteBuffer message = ByteBuffer.wrap(noise);
             assertThatThrownBy(() -> wired.server.open(message)).isInstanceOf(WireException.class);
-            assertThatThrownBy(() -> wired.server.answerHello(message)).isInstanceOf(WireException.class);
+            assertThatThrownBy(() -> wired.server.handleHello(message)).isInstanceOf(WireException.class);
             assertThatThrownBy(() -> wired.hello().complete(message)).isInstanceOf(WireException.class);
             ServerSessions.kindOf(message);
         }

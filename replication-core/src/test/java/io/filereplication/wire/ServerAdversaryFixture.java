@@ -63,13 +63,13 @@ abstract class ServerAdversaryFixture {
         return WantedRange.of(entry, 0, MIB);
     }
 
-    List<AnswerMessage> ask(WantedRange range) throws IOException, WireException {
+    List<ResponseMessage> ask(WantedRange range) throws IOException, WireException {
         ClientSession.Request request = session.request(List.of(range));
-        List<AnswerMessage> answer = new ArrayList<>();
+        List<ResponseMessage> answer = new ArrayList<>();
         for (ByteBuffer packet : serve(Wired.copy(request.message()))) {
             PacketReader messages = new PacketReader(List.of(packet));
             while (messages.hasNext()) {
-                answer.add(request.answer().next(messages));
+                answer.add(request.response().next(messages));
             }
         }
         return answer;

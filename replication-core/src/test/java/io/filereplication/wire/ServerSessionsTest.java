@@ -28,7 +28,7 @@ class ServerSessionsTest {
         for (int node = 0; node < 40; node++) {
             Credentials claimed = Wired.credentials(NodeId.of("m" + node));
             for (int i = 0; i < 20; i++) {
-                wired.server.answerHello(wired.hello(claimed).hello());
+                wired.server.handleHello(wired.hello(claimed).hello());
                 assertThat(wired.server.unproven()).isLessThanOrEqualTo(ServerSessions.MAX_UNPROVEN);
             }
         }
@@ -41,13 +41,13 @@ class ServerSessionsTest {
     void oneClaimedNodeHasSixteenUnprovenSessionsAtMost() throws WireException {
         ClientHandshake handshake = wired.hello(Wired.credentials(NodeId.of("m1")));
         ClientSession other =
-                handshake.complete(wired.server.answerHello(handshake.hello()).answer());
+                handshake.complete(wired.server.handleHello(handshake.hello()).response());
         List<ClientSession> sessions = new ArrayList<>();
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
             sessions.add(wired.connect());
         }
-        assertThatThrownBy(wired::connect).is(Wired.ofKind(Kind.NO_ROOM));
-        assertThat(wired.server.answerHello(wired.hello().hello()).opensSession())
+        assertThatThrownBy(wired::connect).is(Wired.ofKind(Kind.TOO_MANY_SESSIONS));
+        assertThat(wired.server.handleHello(wired.hello().hello()).opensSession())
                 .isFalse();
         wired.pass(6);
         sessions.add(wired.connect());
@@ -68,9 +68,9 @@ class ServerSessionsTest {
             recorded.add(wired.hello().hello());
         }
         ClientHandshake handshake = wired.hello();
-        ByteBuffer answer = wired.server.answerHello(handshake.hello()).answer();
+        ByteBuffer answer = wired.server.handleHello(handshake.hello()).response();
         for (ByteBuffer hello : recorded) {
-            wired.server.answerHello(hello);
+            wired.server.handleHello(hello);
         }
         assertThat(wired.server.unproven()).isEqualTo(ServerSessions.MAX_UNPROVEN_PER_NODE);
         wired.server.open(Wired.request(handshake.complete(answer)));
@@ -83,11 +83,11 @@ class ServerSessionsTest {
         List<ByteBuffer> recorded = new ArrayList<>();
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
             recorded.add(wired.hello().hello());
-            wired.server.answerHello(recorded.get(i));
+            wired.server.handleHello(recorded.get(i));
         }
         wired.pass(31);
         for (ByteBuffer hello : recorded) {
-            assertThatThrownBy(() -> wired.server.answerHello(hello))
+            assertThatThrownBy(() -> wired.server.handleHello(hello))
                     .is(Wired.ofKind(Kind.FORGED))
                     .isInstanceOfSatisfying(
                             WireException.class,
@@ -134,7 +134,7 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(members));
         ClientHandshake handshake = wired.hello(Wired.credentials(NodeId.of("stranger")));
         ClientSession strangers =
-                handshake.complete(wired.server.answerHello(handshake.hello()).answer());
+                handshake.complete(wired.server.handleHello(handshake.hello()).response());
         wired.server.open(Wired.request(strangers));
         assertThat(wired.server.open(Wired.request(strangers)).client()).isEqualTo(NodeId.of("stranger"));
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 1);
@@ -150,7 +150,7 @@ class ServerSessionsTest {
         NodeId joining = NodeId.of("joining");
         ClientHandshake handshake = wired.hello(Wired.credentials(joining));
         ClientSession session =
-                handshake.complete(wired.server.answerHello(handshake.hello()).answer());
+                handshake.complete(wired.server.handleHello(handshake.hello()).response());
         wired.server.open(Wired.request(session));
         wired.members.add(joining);
         wired.server.open(Wired.request(session));
@@ -247,7 +247,7 @@ class ServerSessionsTest {
                 new Credentials(ClusterSecrets.ofText(secret, "a test"), Wired.CLUSTER, Wired.GROUP, Wired.CLIENT);
         ClientHandshake handshake = wired.hello(credentials);
         ClientSession session =
-                handshake.complete(server.answerHello(handshake.hello()).answer());
+                handshake.complete(server.handleHello(handshake.hello()).response());
         server.open(Wired.request(session));
         return session;
     }

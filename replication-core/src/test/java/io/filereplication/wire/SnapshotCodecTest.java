@@ -48,9 +48,9 @@ class SnapshotCodecTest {
     void anAnswerArrivesWithAllOffers(int offers) throws WireException {
         List<SnapshotOffer> sent = MOST.subList(0, offers);
         ClientSession.Request request = question();
-        assertThat(Wired.read(request.answer(), List.of(Wired.copy(sealer().offered(sent)))))
-                .containsExactly(new AnswerMessage.Offered(sent));
-        assertThat(request.answer().isOver()).isTrue();
+        assertThat(Wired.read(request.response(), List.of(Wired.copy(sealer().offered(sent)))))
+                .containsExactly(new ResponseMessage.Offered(sent));
+        assertThat(request.response().isOver()).isTrue();
     }
 
     @Test
@@ -65,7 +65,7 @@ class SnapshotCodecTest {
     }
 
     /** Seals the answer to the first request of the session. */
-    private static AnswerSealer sealer() {
+    private static ResponseSealer sealer() {
         return Wired.sealer(1);
     }
 
@@ -81,7 +81,7 @@ class SnapshotCodecTest {
     }
 
     static Stream<Arguments> senselessAnswers() {
-        int offer = Protocol.ANSWER_HEADER_BYTES + 1;
+        int offer = Protocol.RESPONSE_HEADER_BYTES + 1;
         return Stream.of(
                 Arguments.of("about a file", set(7, 0)),
                 Arguments.of("17 offers", (Edit)
@@ -104,7 +104,7 @@ class SnapshotCodecTest {
         byte[] edited = edit.of(Arrays.copyOf(honest, honest.length - Protocol.TAG_BYTES));
         byte[] authentic = Wired.tagged(MessageKind.OFFERED, edited);
 
-        assertThatThrownBy(() -> Wired.read(question().answer(), List.of(authentic)))
+        assertThatThrownBy(() -> Wired.read(question().response(), List.of(authentic)))
                 .is(Wired.ofKind(Kind.MALFORMED));
     }
 
@@ -114,7 +114,7 @@ class SnapshotCodecTest {
         for (int bit = 0; bit < honest.length * 8; bit++) {
             byte[] flipped = honest.clone();
             flipped[bit / 8] ^= (byte) (1 << bit % 8);
-            assertThatThrownBy(() -> Wired.read(question().answer(), List.of(flipped)))
+            assertThatThrownBy(() -> Wired.read(question().response(), List.of(flipped)))
                     .isInstanceOf(WireException.class);
         }
     }
@@ -123,7 +123,7 @@ class SnapshotCodecTest {
     @Test
     void offersAnswerNoOtherRequest() {
         byte[] offers = Wired.copy(sealer().offered(MOST));
-        AnswerReader ofBytes = Wired.reader(1, Wired.TWO_FILES);
+        ResponseReader ofBytes = Wired.reader(1, Wired.TWO_FILES);
         assertThatThrownBy(() -> Wired.read(ofBytes, List.of(offers))).is(Wired.ofKind(Kind.MALFORMED));
     }
 }

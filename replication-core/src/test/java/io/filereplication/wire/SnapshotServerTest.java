@@ -67,12 +67,12 @@ class SnapshotServerTest {
         return handshake.complete(serve(to, handshake.hello()).get(0));
     }
 
-    private static List<AnswerMessage> ask(FileServer server, ClientSession.Request request)
+    private static List<ResponseMessage> ask(FileServer server, ClientSession.Request request)
             throws IOException, WireException {
-        List<AnswerMessage> heard = Wired.read(
-                request.answer(),
+        List<ResponseMessage> heard = Wired.read(
+                request.response(),
                 serve(server, request.message()).stream().map(Wired::copy).toList());
-        assertThat(request.answer().isOver()).isTrue();
+        assertThat(request.response().isOver()).isTrue();
         return heard;
     }
 
@@ -86,9 +86,9 @@ class SnapshotServerTest {
         ClientSession session = connect(server, CLIENT);
 
         assertThat(ask(server, session.snapshots(NEEDED)))
-                .containsExactly(new AnswerMessage.Offered(List.of(offer(200), offer(120))));
+                .containsExactly(new ResponseMessage.Offered(List.of(offer(200), offer(120))));
         snapshots.offers.clear();
-        assertThat(ask(server, session.snapshots(null))).containsExactly(new AnswerMessage.Offered(List.of()));
+        assertThat(ask(server, session.snapshots(null))).containsExactly(new ResponseMessage.Offered(List.of()));
 
         assertThat(snapshots.questions)
                 .containsExactly(
@@ -99,7 +99,7 @@ class SnapshotServerTest {
     void ofTooManySnapshotsTheNewestAreOffered() throws Exception {
         LongStream.range(0, 20).forEach(i -> snapshots.offers.add(offer(100 - i)));
         assertThat(ask(server, connect(server, CLIENT).snapshots(null)))
-                .containsExactly(new AnswerMessage.Offered(snapshots.offers.subList(0, 16)));
+                .containsExactly(new ResponseMessage.Offered(snapshots.offers.subList(0, 16)));
     }
 
     @Test
@@ -108,7 +108,7 @@ class SnapshotServerTest {
         FileEntry file = snapshots.put("f", SampleFiles.content(1, 10));
         ClientSession session = connect(server, NodeId.of("stranger"));
 
-        List<AnswerMessage> refused = List.of(new AnswerMessage.AllRefused(RefusalCode.NOT_MEMBER));
+        List<ResponseMessage> refused = List.of(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         assertThat(ask(server, session.snapshots(NEEDED))).isEqualTo(refused);
         assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 10)))))
                 .isEqualTo(refused);
@@ -123,13 +123,14 @@ class SnapshotServerTest {
         ClientSession session = connect(server, CLIENT);
         for (String label : List.of("000012.sst", "another/label")) {
             WantedRange wanted = new WantedRange(FilePath.of(label), stored.sha256(), 100, 0, 100, false);
-            List<AnswerMessage> answer = ask(server, session.request(List.of(wanted)));
+            List<ResponseMessage> answer = ask(server, session.request(List.of(wanted)));
             assertThat(answer).hasSize(3);
-            assertThat(((AnswerMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(content));
+            assertThat(((ResponseMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(content));
         }
         WantedRange longer = new WantedRange(FilePath.of("f"), stored.sha256(), 101, 0, 101, false);
         assertThat(ask(server, session.request(List.of(longer))))
-                .containsExactly(new AnswerMessage.Refused(0, RefusalCode.FILE_NOT_HERE), new AnswerMessage.Trailer());
+                .containsExactly(
+                        new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE), new ResponseMessage.Trailer());
     }
 
     @Test
@@ -141,7 +142,7 @@ class SnapshotServerTest {
                 .hasSize(2);
 
         assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
-                .containsExactly(new AnswerMessage.Refused(0, RefusalCode.BUSY), new AnswerMessage.Trailer());
+                .containsExactly(new ResponseMessage.Rejected(0, RefusalCode.BUSY), new ResponseMessage.Trailer());
         snapshots.verified(content);
         assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
                 .hasSize(3);
@@ -149,7 +150,7 @@ class SnapshotServerTest {
 
     @Test
     void eachServerRefusesTheQuestionsOfTheOther() throws Exception {
-        List<AnswerMessage> refused = List.of(new AnswerMessage.AllRefused(RefusalCode.MALFORMED));
+        List<ResponseMessage> refused = List.of(new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
         FileToHold file = new FileToHold(FilePath.of("f"), Sha256.OF_EMPTY, 0, Attributes.NONE);
 
         assertThat(ask(server, connect(server, CLIENT).hold(List.of(file)))).isEqualTo(refused);
@@ -176,12 +177,12 @@ class SnapshotServerTest {
     void aQuestionThatMakesNoSenseIsRefused(String name, int count, String body) throws Exception {
         RawRequest member = new RawRequest(server, SERVER, random);
         byte[] honest = HexFormat.of().parseHex("0100000000000000030000000000000078");
-        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new AnswerMessage.Offered(List.of()));
+        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
 
         assertThat(member.answerToQuestion(count, HexFormat.of().parseHex(body.replace(" ", ""))))
-                .isEqualTo(new AnswerMessage.AllRefused(RefusalCode.MALFORMED));
+                .isEqualTo(new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
 
         assertThat(snapshots.questions).hasSize(1);
-        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new AnswerMessage.Offered(List.of()));
+        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
     }
 }

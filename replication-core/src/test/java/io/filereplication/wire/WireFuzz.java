@@ -44,7 +44,7 @@ public final class WireFuzz {
     public static void hello(byte[] input) {
         Wired wired = new Wired();
         try {
-            wired.server.answerHello(ByteBuffer.wrap(input));
+            wired.server.handleHello(ByteBuffer.wrap(input));
         } catch (WireException e) {
             assertThat(wired.server.unproven()).isZero();
         }
@@ -106,7 +106,7 @@ public final class WireFuzz {
                 total += range.length();
             }
         }
-        assertThat(total).isBetween(0L, (long) Protocol.MAX_ANSWER_BYTES);
+        assertThat(total).isBetween(0L, (long) Protocol.MAX_RESPONSE_BYTES);
         if (wanted.size() == count) {
             assertThat(RequestCodec.write(wanted)).isEqualTo(body);
         }
@@ -121,15 +121,15 @@ public final class WireFuzz {
             assertThat(expected.kind()).isEqualTo(Kind.MALFORMED);
             assertThat(expected.getMessage()).isNotEmpty();
         }
-        byte[] header = Arrays.copyOf(Wired.copy(Wired.sealer(1).offered(List.of())), Protocol.ANSWER_HEADER_BYTES);
+        byte[] header = Arrays.copyOf(Wired.copy(Wired.sealer(1).offered(List.of())), Protocol.RESPONSE_HEADER_BYTES);
         byte[] message = Arrays.copyOf(header, header.length + input.length);
         System.arraycopy(input, 0, message, header.length, input.length);
         byte[] authentic = Wired.tagged(MessageKind.OFFERED, message);
         ClientSession.Request question =
                 Wired.session(1, new SessionId(5, 6), Wired.keys(10)).snapshots(null);
         try {
-            AnswerMessage heard = question.answer().next(new PacketReader(List.of(ByteBuffer.wrap(authentic))));
-            assertThat(Wired.copy(Wired.sealer(1).offered(((AnswerMessage.Offered) heard).snapshots())))
+            ResponseMessage heard = question.response().next(new PacketReader(List.of(ByteBuffer.wrap(authentic))));
+            assertThat(Wired.copy(Wired.sealer(1).offered(((ResponseMessage.Offered) heard).snapshots())))
                     .isEqualTo(authentic);
         } catch (WireException expected) {
             assertThat(expected.getMessage()).isNotEmpty();
@@ -141,10 +141,10 @@ public final class WireFuzz {
         int cut = input.length == 0 ? 0 : (input[0] & 0xff) % input.length;
         PacketReader packet = new PacketReader(
                 List.of(ByteBuffer.wrap(input, 0, cut), ByteBuffer.wrap(input, cut, input.length - cut)));
-        AnswerReader reader = Wired.reader(3, Wired.TWO_FILES);
+        ResponseReader reader = Wired.reader(3, Wired.TWO_FILES);
         try {
             while (packet.hasNext()) {
-                AnswerMessage message = reader.next(packet);
+                ResponseMessage message = reader.next(packet);
                 assertThat(genuine(input)).as("a forged " + message).isTrue();
             }
         } catch (WireException expected) {
@@ -164,8 +164,8 @@ public final class WireFuzz {
      * and reports only complete answers as complete.
      */
     public static void authenticAnswer(byte[] input) {
-        AnswerSealer sealer = Wired.sealer(3);
-        AnswerReader reader = Wired.reader(3, Wired.TWO_FILES);
+        ResponseSealer sealer = Wired.sealer(3);
+        ResponseReader reader = Wired.reader(3, Wired.TWO_FILES);
         long[] received = new long[2];
         boolean[] refused = new boolean[2];
         boolean all = false;
@@ -174,13 +174,13 @@ public final class WireFuzz {
             seal(sealer, ByteBuffer.wrap(input, at, ITEM).slice(), out);
             PacketReader packet = new PacketReader(List.of(out.flip()));
             try {
-                AnswerMessage message = reader.next(packet);
-                if (message instanceof AnswerMessage.Frame frame) {
+                ResponseMessage message = reader.next(packet);
+                if (message instanceof ResponseMessage.Frame frame) {
                     assertThat(frame.offset()).isEqualTo(received[frame.item()]);
                     received[frame.item()] += frame.length();
-                } else if (message instanceof AnswerMessage.Refused refusal) {
+                } else if (message instanceof ResponseMessage.Rejected refusal) {
                     refused[refusal.item()] = true;
-                } else if (message instanceof AnswerMessage.AllRefused) {
+                } else if (message instanceof ResponseMessage.AllRejected) {
                     all = true;
                 }
             } catch (WireException refusedByReader) {
@@ -193,7 +193,7 @@ public final class WireFuzz {
         }
     }
 
-    private static void seal(AnswerSealer sealer, ByteBuffer choice, ByteBuffer out) {
+    private static void seal(ResponseSealer sealer, ByteBuffer choice, ByteBuffer out) {
         int kind = choice.get() & 7;
         int item = choice.get() & 3;
         int offset = choice.getShort();
@@ -207,7 +207,7 @@ public final class WireFuzz {
             }
             case 5 -> sealer.waiting(out);
             case 6 -> sealer.trailer(out);
-            default -> sealer.refuseAll(out, code(choice.get()));
+            default -> sealer.rejectAll(out, code(choice.get()));
         }
     }
 

@@ -60,7 +60,7 @@ final class Wired {
     /** Opens a session that is not proven yet. */
     ClientSession connect() throws WireException {
         ClientHandshake handshake = hello();
-        return handshake.complete(server.answerHello(handshake.hello()).answer());
+        return handshake.complete(server.handleHello(handshake.hello()).response());
     }
 
     static WantedRange wanted(String path, int bytes) {
@@ -93,12 +93,12 @@ final class Wired {
         return new ClientSession(new ClusterSecret("k1", SECRET), id, version, keys);
     }
 
-    static AnswerSealer sealer(long counter) {
-        return new AnswerSealer(1, new SessionId(5, 6), counter, KEYS);
+    static ResponseSealer sealer(long counter) {
+        return new ResponseSealer(1, new SessionId(5, 6), counter, KEYS);
     }
 
-    static AnswerReader reader(long counter, List<WantedRange> items) {
-        return new AnswerReader(1, new SessionId(5, 6), counter, KEYS, MessageKind.REQUEST, items.size(), items);
+    static ResponseReader reader(long counter, List<WantedRange> items) {
+        return new ResponseReader(1, new SessionId(5, 6), counter, KEYS, MessageKind.REQUEST, items.size(), items);
     }
 
     /** The requested files that {@link #answer} answers. */
@@ -106,7 +106,7 @@ final class Wired {
 
     /** Returns the separate messages of a complete answer to {@link #TWO_FILES}. */
     static List<byte[]> answer(long counter) {
-        AnswerSealer sealer = sealer(counter);
+        ResponseSealer sealer = sealer(counter);
         List<byte[]> messages = new ArrayList<>();
         ByteBuffer out = ByteBuffer.allocate(1_000);
         sealer.acknowledgement(out, 0, 0, 10, Sha256.OF_EMPTY);
@@ -140,8 +140,8 @@ final class Wired {
     }
 
     /** Reads all messages from the packets. */
-    static List<AnswerMessage> read(AnswerReader reader, List<byte[]> packets) throws WireException {
-        List<AnswerMessage> read = new ArrayList<>();
+    static List<ResponseMessage> read(ResponseReader reader, List<byte[]> packets) throws WireException {
+        List<ResponseMessage> read = new ArrayList<>();
         for (byte[] packet : packets) {
             PacketReader messages = new PacketReader(List.of(ByteBuffer.wrap(packet)));
             while (messages.hasNext()) {

@@ -53,7 +53,7 @@ import java.util.Map;
  *
  * <p>Not thread-safe. If several threads seal and send, they must hold one lock for both.
  */
-public final class AnswerSealer {
+public final class ResponseSealer {
     private final int version;
     private final SessionId session;
     private final long counter;
@@ -62,7 +62,7 @@ public final class AnswerSealer {
     private long sequence;
     private long frameBytes;
 
-    AnswerSealer(int version, SessionId session, long counter, SessionKeys keys) {
+    ResponseSealer(int version, SessionId session, long counter, SessionKeys keys) {
         this.version = version;
         this.session = session;
         this.counter = counter;
@@ -85,7 +85,7 @@ public final class AnswerSealer {
     }
 
     /** Writes the refusal of the whole request. No other message may follow. */
-    public void refuseAll(ByteBuffer target, RefusalCode code) {
+    public void rejectAll(ByteBuffer target, RefusalCode code) {
         refusal(target, Protocol.WHOLE_REQUEST, code);
     }
 
@@ -117,7 +117,7 @@ public final class AnswerSealer {
     /** Creates the whole answer to a request to hold files. */
     public ByteBuffer held(List<HoldAnswer> files) {
         ByteBuffer target = ByteBuffer.allocate(
-                Protocol.ANSWER_HEADER_BYTES + files.size() * HoldCodec.ANSWER_BYTES + Protocol.TAG_BYTES);
+                Protocol.RESPONSE_HEADER_BYTES + files.size() * HoldCodec.RESPONSE_BYTES + Protocol.TAG_BYTES);
         int start = begin(target, MessageKind.HELD, Protocol.WHOLE_REQUEST);
         HoldCodec.write(files, target);
         seal(target, MessageKind.HELD, start);
@@ -130,7 +130,7 @@ public final class AnswerSealer {
             throw new IllegalArgumentException(
                     snapshots.size() + " snapshots in one answer, allowed are at most " + Protocol.MAX_OFFERS);
         }
-        ByteBuffer target = ByteBuffer.allocate(SnapshotCodec.answerBytes(snapshots.size()));
+        ByteBuffer target = ByteBuffer.allocate(SnapshotCodec.responseBytes(snapshots.size()));
         int start = begin(target, MessageKind.OFFERED, Protocol.WHOLE_REQUEST);
         SnapshotCodec.write(snapshots, target);
         seal(target, MessageKind.OFFERED, start);

@@ -8,23 +8,23 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** A verified message of an answer. Items are numbered from 0 in the order of the request. */
-public sealed interface AnswerMessage {
+public sealed interface ResponseMessage {
     /**
      * The peer has the file and sends its bytes next.
      *
      * @param prefix digest of the file's bytes before the requested offset
      */
-    record Acknowledged(int item, Sha256 prefix) implements AnswerMessage {}
+    record Acknowledged(int item, Sha256 prefix) implements ResponseMessage {}
 
     /**
      * The peer does not send the file, or stops sending it.
      *
      * @param code the reason, or null if this build does not know it
      */
-    record Refused(int item, @Nullable RefusalCode code) implements AnswerMessage {}
+    record Rejected(int item, @Nullable RefusalCode code) implements ResponseMessage {}
 
     /** The peer refuses the whole request. The answer ends here. */
-    record AllRefused(@Nullable RefusalCode code) implements AnswerMessage {}
+    record AllRejected(@Nullable RefusalCode code) implements ResponseMessage {}
 
     /**
      * The next bytes of a file. Do not trust them before a digest up to their end equals {@code prefixAtEnd}.
@@ -32,17 +32,17 @@ public sealed interface AnswerMessage {
      * @param data slices of the packet's memory
      */
     record Frame(int item, long offset, int length, Sha256 prefixAtEnd, List<ByteBuffer> data)
-            implements AnswerMessage {}
+            implements ResponseMessage {}
 
     /** The whole answer to a request to hold files: one result for each file, in order. */
-    record Held(List<HoldAnswer> files) implements AnswerMessage {}
+    record Held(List<HoldAnswer> files) implements ResponseMessage {}
 
     /** The whole answer to a question for snapshots. */
-    record Offered(List<SnapshotOffer> snapshots) implements AnswerMessage {}
+    record Offered(List<SnapshotOffer> snapshots) implements ResponseMessage {}
 
     /** The peer is alive and still prepares the next message. */
-    record Wait() implements AnswerMessage {}
+    record Wait() implements ResponseMessage {}
 
     /** The answer is complete. */
-    record Trailer() implements AnswerMessage {}
+    record Trailer() implements ResponseMessage {}
 }

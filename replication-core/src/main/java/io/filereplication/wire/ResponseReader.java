@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Used by one thread. After an exception, discard the answer.
  */
-public final class AnswerReader {
+public final class ResponseReader {
     private final int version;
     private final SessionId session;
     private final long counter;
@@ -37,7 +37,7 @@ public final class AnswerReader {
     private boolean over;
 
     /** Creates the reader for a request of this kind with {@code count} files. {@code items} is empty unless the request asks for bytes. */
-    AnswerReader(
+    ResponseReader(
             int version,
             SessionId session,
             long counter,
@@ -65,12 +65,13 @@ public final class AnswerReader {
      * @throws WireException if the packet is the uniform refusal and the first of the answer, if the message was not made for this
      *     position, or if the bytes are no message that the protocol allows here
      */
-    public AnswerMessage next(PacketReader packet) throws WireException {
+    public ResponseMessage next(PacketReader packet) throws WireException {
         if (sequence == 0 && packet.isUnproven()) {
             over = true;
-            throw new WireException(WireException.Kind.SESSION_REFUSED, "The peer refused the session of this request");
+            throw new WireException(
+                    WireException.Kind.SESSION_REJECTED, "The peer refused the session of this request");
         }
-        FieldReader fields = new FieldReader(packet.peek(Protocol.ANSWER_HEADER_BYTES));
+        FieldReader fields = new FieldReader(packet.peek(Protocol.RESPONSE_HEADER_BYTES));
         if (fields.i32() != Protocol.MAGIC || fields.u8() != version) {
             throw WireException.malformed("A message has the wrong magic number or version");
         }
@@ -81,7 +82,7 @@ public final class AnswerReader {
         }
         int place = fields.u16();
         boolean here = fields.sessionId().equals(session) && fields.i64() == counter && fields.i64() == sequence;
-        ByteBuffer message = packet.takeWhole(bytes);
+        ByteBuffer message = packet.takeContiguous(bytes);
         int tagAt = bytes - Protocol.TAG_BYTES;
         Tagger tagger = taggers.computeIfAbsent(kind, keys::tagger);
         if (!tagger.update(message, 0, tagAt).matches(message, tagAt)) {
@@ -94,7 +95,7 @@ public final class AnswerReader {
                     "A message of the kind " + kind + " was repeated, reordered or sent for another request");
         }
         sequence++;
-        message.position(Protocol.ANSWER_HEADER_BYTES);
+        message.position(Protocol.RESPONSE_HEADER_BYTES);
         return read(kind, place, new FieldReader(message), packet);
     }
 
@@ -108,31 +109,31 @@ public final class AnswerReader {
             case TRAILER -> Protocol.TRAILER_BYTES;
             case HELD ->
                 request == MessageKind.HOLD
-                        ? Protocol.ANSWER_HEADER_BYTES + count * HoldCodec.ANSWER_BYTES + Protocol.TAG_BYTES
+                        ? Protocol.RESPONSE_HEADER_BYTES + count * HoldCodec.RESPONSE_BYTES + Protocol.TAG_BYTES
                         : 0;
             case OFFERED ->
                 request == MessageKind.SNAPSHOTS
-                        ? SnapshotCodec.answerBytes(packet.peek(SnapshotCodec.ANSWER_START_BYTES))
+                        ? SnapshotCodec.responseBytes(packet.peek(SnapshotCodec.RESPONSE_START_BYTES))
                         : 0;
             case HELLO, HELLO_ANSWER, REQUEST, UNPROVEN, HOLD, SNAPSHOTS -> 0;
         };
     }
 
-    private AnswerMessage read(MessageKind kind, int place, FieldReader fields, PacketReader packet)
+    private ResponseMessage read(MessageKind kind, int place, FieldReader fields, PacketReader packet)
             throws WireException {
         return switch (kind) {
             case ACKNOWLEDGEMENT -> acknowledged(place, fields);
-            case REFUSAL -> refused(place, RefusalCode.of(fields.u16()));
+            case REFUSAL -> rejected(place, RefusalCode.of(fields.u16()));
             case FRAME -> frame(place, fields, packet);
             case WAIT -> waiting(place);
             case TRAILER -> trailer(place, fields);
             case HELD -> {
                 endWith(kind, place);
-                yield new AnswerMessage.Held(HoldCodec.readAnswers(count, fields));
+                yield new ResponseMessage.Held(HoldCodec.readResponses(count, fields));
             }
             case OFFERED -> {
                 endWith(kind, place);
-                yield new AnswerMessage.Offered(SnapshotCodec.readOffers(fields));
+                yield new ResponseMessage.Offered(SnapshotCodec.readOffers(fields));
             }
             case HELLO, HELLO_ANSWER, REQUEST, UNPROVEN, HOLD, SNAPSHOTS ->
                 throw WireException.malformed("A message of the kind " + kind + " cannot be part of an answer");
@@ -147,7 +148,7 @@ public final class AnswerReader {
         over = true;
     }
 
-    private AnswerMessage acknowledged(int place, FieldReader fields) throws WireException {
+    private ResponseMessage acknowledged(int place, FieldReader fields) throws WireException {
         boolean due = place == item + 1 && place < items.size() && position == itemEnd;
         if (!due) {
             throw WireException.malformed("Item " + place + " was acknowledged out of order");
@@ -159,13 +160,13 @@ public final class AnswerReader {
         item = place;
         position = wanted.offset();
         itemEnd = wanted.end();
-        return new AnswerMessage.Acknowledged(place, fields.sha256());
+        return new ResponseMessage.Acknowledged(place, fields.sha256());
     }
 
-    private AnswerMessage refused(int place, @Nullable RefusalCode code) throws WireException {
+    private ResponseMessage rejected(int place, @Nullable RefusalCode code) throws WireException {
         if (place == Protocol.WHOLE_REQUEST && item == -1) {
             over = true;
-            return new AnswerMessage.AllRefused(code);
+            return new ResponseMessage.AllRejected(code);
         }
         boolean instead = place == item + 1 && place < items.size() && position == itemEnd;
         boolean midway = place == item && position < itemEnd;
@@ -174,10 +175,10 @@ public final class AnswerReader {
         }
         item = place;
         position = itemEnd;
-        return new AnswerMessage.Refused(place, code);
+        return new ResponseMessage.Rejected(place, code);
     }
 
-    private AnswerMessage frame(int place, FieldReader fields, PacketReader packet) throws WireException {
+    private ResponseMessage frame(int place, FieldReader fields, PacketReader packet) throws WireException {
         long offset = fields.i64();
         int length = fields.i32();
         Sha256 prefixAtEnd = fields.sha256();
@@ -188,17 +189,17 @@ public final class AnswerReader {
         }
         position += length;
         frameBytes += length;
-        return new AnswerMessage.Frame(place, offset, length, prefixAtEnd, packet.take(length));
+        return new ResponseMessage.Frame(place, offset, length, prefixAtEnd, packet.take(length));
     }
 
-    private static AnswerMessage waiting(int place) throws WireException {
+    private static ResponseMessage waiting(int place) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
             throw WireException.malformed("A wait message names item " + place);
         }
-        return new AnswerMessage.Wait();
+        return new ResponseMessage.Wait();
     }
 
-    private AnswerMessage trailer(int place, FieldReader fields) throws WireException {
+    private ResponseMessage trailer(int place, FieldReader fields) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
             throw WireException.malformed("A trailer names item " + place);
         }
@@ -206,6 +207,6 @@ public final class AnswerReader {
             throw WireException.malformed("The answer was closed before it was complete");
         }
         over = true;
-        return new AnswerMessage.Trailer();
+        return new ResponseMessage.Trailer();
     }
 }

@@ -19,13 +19,13 @@ import javax.crypto.spec.SecretKeySpec;
  *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it, with the key for hello answers
  * </pre>
  */
-final class HelloAnswer {
+final class HelloResponse {
     static final int BYTES =
             Protocol.PREAMBLE_BYTES + Protocol.NONCE_BYTES + Protocol.SESSION_ID_BYTES + 1 + Protocol.TAG_BYTES;
     /** Replaces the version if the two sides have none in common. There is no session then. */
     static final int NO_VERSION = 0;
     /** Replaces the version if the server has no room for a session now. No real version has this number. */
-    static final int NO_ROOM = 255;
+    static final int TOO_MANY_SESSIONS = 255;
     /** The session id of an answer without a session. */
     static final SessionId NO_SESSION = new SessionId(0, 0);
 
@@ -35,7 +35,7 @@ final class HelloAnswer {
     final int version;
     private final byte[] nonce;
 
-    private HelloAnswer(int minVersion, int maxVersion, byte[] nonce, SessionId sessionId, int version) {
+    private HelloResponse(int minVersion, int maxVersion, byte[] nonce, SessionId sessionId, int version) {
         this.minVersion = minVersion;
         this.maxVersion = maxVersion;
         this.nonce = nonce;
@@ -55,7 +55,7 @@ final class HelloAnswer {
     }
 
     /** Reads the fields. Do not trust them before {@link #isTaggedWith} returns true. */
-    static HelloAnswer read(ByteBuffer message) throws WireException {
+    static HelloResponse read(ByteBuffer message) throws WireException {
         FieldReader fields = new FieldReader(message);
         if (fields.preamble(MessageKind.HELLO_ANSWER) != Protocol.HELLO_FORMAT) {
             throw WireException.malformed("An answer to a hello has an unknown format");
@@ -67,7 +67,7 @@ final class HelloAnswer {
         int version = fields.u8();
         fields.skip(Protocol.TAG_BYTES);
         fields.end();
-        return new HelloAnswer(min, max, nonce, id, version);
+        return new HelloResponse(min, max, nonce, id, version);
     }
 
     static boolean isTaggedWith(SecretKeySpec key, Hello hello, ByteBuffer message) {
@@ -77,7 +77,7 @@ final class HelloAnswer {
 
     /** Returns true if the answer has a session id exactly when it opens a session. */
     boolean isConsistent() {
-        boolean opensNone = version == NO_VERSION || version == NO_ROOM;
+        boolean opensNone = version == NO_VERSION || version == TOO_MANY_SESSIONS;
         return opensNone == sessionId.equals(NO_SESSION);
     }
 
@@ -85,8 +85,8 @@ final class HelloAnswer {
         return nonce.clone();
     }
 
-    private static Tagger transcript(SecretKeySpec key, Hello hello, ByteBuffer answer, int end) {
+    private static Tagger transcript(SecretKeySpec key, Hello hello, ByteBuffer response, int end) {
         ByteBuffer said = hello.message();
-        return new Tagger(key).update(said, 0, said.limit()).update(answer, end - (BYTES - Protocol.TAG_BYTES), end);
+        return new Tagger(key).update(said, 0, said.limit()).update(response, end - (BYTES - Protocol.TAG_BYTES), end);
     }
 }

@@ -2,9 +2,9 @@ package io.filereplication.serve;
 
 import io.filereplication.Sha256;
 import io.filereplication.time.Scheduler;
-import io.filereplication.wire.AnswerSealer;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.ResponseSealer;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -25,12 +25,12 @@ import java.util.function.Consumer;
  *   sealed ...        the frame being read from the disk: room for its header, then its data
  * </pre>
  */
-final class AnswerWriter implements AutoCloseable {
+final class ResponseWriter implements AutoCloseable {
     /** The buffer is sent once it has this many sealed bytes. */
     private static final int SEND_FROM_BYTES = 512 * 1024;
 
     private final WatchedChannel out;
-    private final AnswerSealer sealer;
+    private final ResponseSealer sealer;
     private final ByteBuffer buffer;
     private final Scheduler scheduler;
     private final ServeCounters counters;
@@ -42,8 +42,8 @@ final class AnswerWriter implements AutoCloseable {
     private volatile Scheduler.Cancellable tick;
 
     /** Starts the timer. The writer owns {@code buffer} until {@link #close()}. */
-    AnswerWriter(
-            WatchedChannel out, AnswerSealer sealer, ByteBuffer buffer, Scheduler scheduler, ServeCounters counters) {
+    ResponseWriter(
+            WatchedChannel out, ResponseSealer sealer, ByteBuffer buffer, Scheduler scheduler, ServeCounters counters) {
         this.out = out;
         this.sealer = sealer;
         this.buffer = buffer;
@@ -74,7 +74,7 @@ final class AnswerWriter implements AutoCloseable {
     }
 
     private void message(Consumer<ByteBuffer> write) throws IOException {
-        makeRoom(Protocol.MAX_ANSWER_MESSAGE_BYTES);
+        ensureSpace(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
         order.lock();
         try {
             ByteBuffer target = buffer.duplicate().position(sealed);
@@ -87,7 +87,7 @@ final class AnswerWriter implements AutoCloseable {
 
     /** Returns the space for the next {@code length} data bytes. {@link #frame} seals them for sending. */
     ByteBuffer frameData(int length) throws IOException {
-        makeRoom(Protocol.FRAME_HEADER_BYTES + length);
+        ensureSpace(Protocol.FRAME_HEADER_BYTES + length);
         return buffer.slice(sealed + Protocol.FRAME_HEADER_BYTES, length);
     }
 
@@ -105,7 +105,7 @@ final class AnswerWriter implements AutoCloseable {
         }
     }
 
-    private void makeRoom(int bytes) throws IOException {
+    private void ensureSpace(int bytes) throws IOException {
         if (bytes > buffer.capacity() - sealed) {
             order.lock();
             try {
@@ -132,7 +132,7 @@ final class AnswerWriter implements AutoCloseable {
         if (closed) {
             return;
         }
-        if (out.giveUpIfStalled(ServeConfig.STALL_LIMIT)) {
+        if (out.giveUpIfStalled(ServeConfig.STALL_TIMEOUT)) {
             counters.stalledReaders.increment();
             return;
         }
@@ -159,7 +159,7 @@ final class AnswerWriter implements AutoCloseable {
             if (sent < sealed) {
                 sendSealed();
             } else {
-                ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_ANSWER_MESSAGE_BYTES);
+                ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
                 sealer.waiting(message);
                 out.send(message.flip());
                 lastSentNanos = scheduler.nanoTime();
