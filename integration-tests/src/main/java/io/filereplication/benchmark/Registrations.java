@@ -65,7 +65,7 @@ final class Registrations implements AutoCloseable {
         List<CompletableFuture<ChangeResult>> answers = new ArrayList<>(count);
         long began = System.nanoTime();
         for (Change change : changes) {
-            answers.add(writer.submit(change).answer());
+            answers.add(writer.submit(change).response());
         }
         for (CompletableFuture<ChangeResult> answer : answers) {
             ChangeResult result = answer.get(60, TimeUnit.SECONDS);

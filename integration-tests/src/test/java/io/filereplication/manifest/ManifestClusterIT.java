@@ -107,7 +107,7 @@ class ManifestClusterIT {
     /** Registers each file in its own log entry. */
     private static void registerEach(Writer writer, String prefix, int from, int to) throws InterruptedException {
         for (int i = from; i < to; i++) {
-            assertThat(writer.submit(register(prefix + i)).answer().join().outcome())
+            assertThat(writer.submit(register(prefix + i)).response().join().outcome())
                     .isEqualTo(Outcome.DONE);
         }
     }
@@ -187,7 +187,7 @@ class ManifestClusterIT {
         Writer writer = writer(present);
         registerEach(writer, "before-", 0, 5);
         cluster.node(away).stop();
-        writer.submit(delete("before-0")).answer().join();
+        writer.submit(delete("before-0")).response().join();
         registerUntilPurged(writer, "during-", present, (away + 2) % 3);
 
         cluster.start();
@@ -288,11 +288,11 @@ class ManifestClusterIT {
             for (int i = 0; i < 200; i++) {
                 paths.add(FilePath.of("path-" + (i % 10) + "/v" + round + "-" + i));
                 answers.add(writer.submit(register(paths.get(paths.size() - 1).toString()))
-                        .answer());
+                        .response());
             }
             cluster.node(leaderOtherThan(own)).stop();
             paths.add(FilePath.of("while-leaderless-" + round));
-            answers.add(writer.submit(register("while-leaderless-" + round)).answer());
+            answers.add(writer.submit(register("while-leaderless-" + round)).response());
             cluster.start();
         }
         Lsn last = new Lsn(0, 0);
@@ -335,7 +335,7 @@ class ManifestClusterIT {
         Writer one = writer(writing);
         Writer other = writer(reading);
         for (int i = 0; i < 20; i++) {
-            one.submit(register("file-" + i)).answer().join();
+            one.submit(register("file-" + i)).response().join();
             other.awaitCurrent().get(30, TimeUnit.SECONDS);
             assertThat(cluster.manifest(reading).get(FilePath.of("file-" + i))).isNotNull();
         }

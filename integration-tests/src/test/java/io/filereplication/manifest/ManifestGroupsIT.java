@@ -65,7 +65,7 @@ class ManifestGroupsIT {
     }
 
     private static void commit(Writer writer, Change change) throws Exception {
-        assertThat(writer.submit(change).answer().get(60, TimeUnit.SECONDS).outcome())
+        assertThat(writer.submit(change).response().get(60, TimeUnit.SECONDS).outcome())
                 .isEqualTo(Outcome.DONE);
     }
 
@@ -79,7 +79,7 @@ class ManifestGroupsIT {
         commit(writer, register("before"));
         await().atMost(PATIENCE).until(() -> cluster.manifest(old).count() == 1);
 
-        writer.enableFormat(2).answer().get(60, TimeUnit.SECONDS);
+        writer.enableFormat(2).response().get(60, TimeUnit.SECONDS);
         commit(writer, register("after"));
         await().atMost(PATIENCE).until(() -> cluster.manifest(old).stopped() != null);
         StoppedBefore reason = cluster.manifest(old).stopped();
@@ -115,7 +115,7 @@ class ManifestGroupsIT {
         commit(writer, register("before"));
         await().atMost(PATIENCE).until(() -> cluster.manifest(old).count() == 1);
         cluster.node(old).stop();
-        writer.enableFormat(2).answer().get(60, TimeUnit.SECONDS);
+        writer.enableFormat(2).response().get(60, TimeUnit.SECONDS);
         long last = cluster.division(present).getRaftLog().getNextIndex();
         int more = 0;
         while (cluster.division(present).getRaftLog().getStartIndex() <= last

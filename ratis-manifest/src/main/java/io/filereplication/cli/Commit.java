@@ -196,7 +196,7 @@ final class Commit {
     /** @param source the file that {@code bytes} reads; null for the standard input */
     private static void upload(InputStream bytes, @Nullable Path source, ControlClient client, Progress progress)
             throws CommandFailure, IOException {
-        SourceFile before = source == null ? null : SourceFile.look(source);
+        SourceFile before = source == null ? null : SourceFile.stat(source);
         long sent = 0;
         byte[] buffer = new byte[MessageChannel.DATA_BYTES];
         for (int read = bytes.readNBytes(buffer, 0, buffer.length);

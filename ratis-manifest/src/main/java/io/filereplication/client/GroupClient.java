@@ -54,7 +54,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
             RetryPolicies.retryUpToMaximumCountWithFixedSleep(20, TimeDuration.valueOf(50, TimeUnit.MILLISECONDS));
 
     private static final long ANY_INDEX = -1;
-    private static final long HAND_OVER_MILLIS = 3_000;
+    private static final long TRANSFER_TIMEOUT_MILLIS = 3_000;
 
     private final NodeId self;
     private final RaftGroupId group;
@@ -133,7 +133,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     /** Transfers the leadership to {@code successor}, a voter. Blocks. */
     public void handOver(NodeId successor) throws IOException {
         RaftClientReply reply =
-                client().admin().transferLeadership(RaftPeerId.valueOf(successor.value()), HAND_OVER_MILLIS);
+                client().admin().transferLeadership(RaftPeerId.valueOf(successor.value()), TRANSFER_TIMEOUT_MILLIS);
         if (!reply.isSuccess()) {
             throw reply.getException();
         }
@@ -149,12 +149,12 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
 
     /** Asks only {@code member}. Uses a stale read, which needs no leader. */
     @Override
-    public CompletableFuture<ByteString> ask(NodeId member, ByteString question) {
-        return send(member, question)
+    public CompletableFuture<ByteString> ask(NodeId member, ByteString query) {
+        return send(member, query)
                 // If a connection broke while it was idle, the next request fails. So it is sent again on a new
                 // connection.
                 .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof AlreadyClosedException
-                        ? send(member, question)
+                        ? send(member, query)
                         : CompletableFuture.failedFuture(failure))
                 .exceptionally(failure -> {
                     throw new CompletionException(
@@ -180,7 +180,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         return Reasons.of(root);
     }
 
-    private CompletableFuture<RaftClientReply> send(NodeId member, ByteString question) {
+    private CompletableFuture<RaftClientReply> send(NodeId member, ByteString query) {
         RaftClient client;
         try {
             client = client();
@@ -192,7 +192,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                 .setServerId(RaftPeerId.valueOf(member.value()))
                 .setGroupId(group)
                 .setCallId(CallId.getAndIncrement())
-                .setMessage(Message.valueOf(question))
+                .setMessage(Message.valueOf(query))
                 .setType(RaftClientRequest.staleReadRequestType(ANY_INDEX))
                 .build();
         return client.getClientRpc()

@@ -40,15 +40,15 @@ import org.jspecify.annotations.Nullable;
 final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
     private static final int MAX_OPEN_FILES = 32;
-    private static final int LEAST_COPY_BYTES = 8 * 1024;
+    private static final int MIN_COPY_BYTES = 8 * 1024;
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
     private static final long NO_ROUND = 0;
     /** An error message names at most this many conflicts. */
     private static final int NAMED_CONFLICTS = 10;
 
-    private static final Duration MOVED_ON_CHECK = Duration.ofMillis(500);
+    private static final Duration SUPERSEDED_POLL = Duration.ofMillis(500);
     /** A commit waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
-    private static final Duration PUBLISH_LIMIT = Duration.ofSeconds(30);
+    private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
 
     private final LocalFileReplication files;
     private final LocalNode node;
@@ -76,7 +76,7 @@ final class LocalFileChange implements FileChange {
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
         try (FileChannel channel = FileChannel.open(source, StandardOpenOption.READ)) {
-            SourceFile file = SourceFile.look(source);
+            SourceFile file = SourceFile.stat(source);
             return put(path, channel, attributes, channel.size(), file::requireUnchanged);
         }
     }
@@ -143,7 +143,7 @@ final class LocalFileChange implements FileChange {
      * time of a small put. The size is only a hint: the source may have grown.
      */
     static int copyBytes(long sizeHint) {
-        return sizeHint > 0 ? (int) Math.min(Math.max(sizeHint, LEAST_COPY_BYTES), COPY_BYTES) : COPY_BYTES;
+        return sizeHint > 0 ? (int) Math.min(Math.max(sizeHint, MIN_COPY_BYTES), COPY_BYTES) : COPY_BYTES;
     }
 
     @Override
@@ -270,7 +270,7 @@ final class LocalFileChange implements FileChange {
             files.track(toString(), done);
         } finally {
             if (!submitted) {
-                letGo();
+                release();
             }
         }
         return done;
@@ -290,7 +290,7 @@ final class LocalFileChange implements FileChange {
             }
         } catch (StorageException e) {
             held.cancel(false);
-            letGo();
+            release();
             done.completeExceptionally(e);
             return;
         }
@@ -310,7 +310,7 @@ final class LocalFileChange implements FileChange {
                         }
                     } finally {
                         if (!submitted) {
-                            letGo();
+                            release();
                         }
                     }
                 },
@@ -325,30 +325,31 @@ final class LocalFileChange implements FileChange {
 
     private void submit(Change change, CompletableFuture<List<FileEntry>> done) {
         Writer.Pending pending = node.writer().submit(change);
-        var unused = pending.answer().whenComplete((result, failure) -> {
+        var unused = pending.response().whenComplete((result, failure) -> {
             if (failure != null) {
                 done.completeExceptionally(failure);
             }
         });
         var unusedToo = pending.decided().whenComplete((result, failure) -> {
             if (result == null) {
-                letGo();
+                release();
             } else if (result.outcome() == Outcome.DONE) {
-                letGo();
+                release();
                 publish(change, result, done);
-            } else if (result.outcome() == Outcome.EXPIRED && !pending.answer().isCompletedExceptionally()) {
+            } else if (result.outcome() == Outcome.EXPIRED
+                    && !pending.response().isCompletedExceptionally()) {
                 // On a worker, because this may block until the queue has room.
                 node.scheduler().executeSoon(() -> propose(change, done));
             } else {
                 // This includes an expired change whose caller already got an OutcomeUnknownException. Its later() then
                 // reports that the change had no effect.
-                letGo();
-                done.completeExceptionally(refusal(result));
+                release();
+                done.completeExceptionally(rejection(result));
             }
         });
     }
 
-    private ChangeRefusedException refusal(ChangeResult result) {
+    private ChangeRefusedException rejection(ChangeResult result) {
         if (result.outcome() == Outcome.INVALID) {
             return new ChangeRefusedException(
                     ChangeRefusedException.Reason.INVALID, "The change breaks a rule of the manifest", Map.of());
@@ -404,7 +405,7 @@ final class LocalFileChange implements FileChange {
                 // puller can use these bytes.
                 node.puller().enqueue(entry);
             }
-            endWhenMovedOn(entry, here);
+            completeIfSuperseded(entry, here);
             entries.add(entry);
             published.add(here);
         }
@@ -420,7 +421,7 @@ final class LocalFileChange implements FileChange {
                 });
         if (!done.isDone()) {
             Cancellable late = node.scheduler()
-                    .schedule(PUBLISH_LIMIT, () -> node.scheduler().executeSoon(() -> done.complete(entries)));
+                    .schedule(PUBLISH_TIMEOUT, () -> node.scheduler().executeSoon(() -> done.complete(entries)));
             var unusedToo = done.whenComplete((all, failure) -> late.cancel());
         }
     }
@@ -449,7 +450,7 @@ final class LocalFileChange implements FileChange {
     }
 
     /** Also completes {@code here} if {@code entry} was deleted or replaced before it was published, or if this node does not want the file. */
-    private void endWhenMovedOn(FileEntry entry, CompletableFuture<FileEntry> here) {
+    private void completeIfSuperseded(FileEntry entry, CompletableFuture<FileEntry> here) {
         if (here.isDone()) {
             return;
         }
@@ -460,12 +461,12 @@ final class LocalFileChange implements FileChange {
         if (!isWanted) {
             var unused = here.completeAsync(() -> entry, node.scheduler()::executeSoon);
         } else {
-            node.scheduler().schedule(MOVED_ON_CHECK, () -> endWhenMovedOn(entry, here));
+            node.scheduler().schedule(SUPERSEDED_POLL, () -> completeIfSuperseded(entry, here));
         }
     }
 
     /** Releases the kept bytes when the outcome is known. Bytes of registered files stay until they are published; others are deleted. */
-    private void letGo() {
+    private void release() {
         puts.values().forEach(put -> put.file().close());
     }
 
@@ -473,7 +474,7 @@ final class LocalFileChange implements FileChange {
     public void close() {
         if (!ended) {
             ended = true;
-            letGo();
+            release();
         }
     }
 

@@ -211,8 +211,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
             return change.submit()
                     .thenApply(none -> true)
                     .exceptionallyComposeAsync(
-                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException refused
-                                            && refused.reason() == ChangeRefusedException.Reason.CONFLICT
+                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
+                                            && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
                                     ? deletePresent(path)
                                     : CompletableFuture.failedFuture(failure),
                             node.scheduler()::executeSoon);
@@ -234,7 +234,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         node.checkMayBlock();
         long round = node.manifest().round();
         try {
-            var unused = node.writer().endRound(round).answer().get();
+            var unused = node.writer().endRound(round).response().get();
         } catch (ExecutionException e) {
             throw new IOException("The round could not be ended: " + Reasons.of(e), e);
         }

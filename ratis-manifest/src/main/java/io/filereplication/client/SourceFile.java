@@ -18,7 +18,7 @@ import java.nio.file.attribute.BasicFileAttributes;
  */
 public record SourceFile(Path path, String identity, long sizeBytes) {
     /** Looks at the file at {@code path}. To make sure that the open file is not an older one, open the file first. */
-    public static SourceFile look(Path path) throws IOException {
+    public static SourceFile stat(Path path) throws IOException {
         BasicFileAttributes found = Files.readAttributes(path, BasicFileAttributes.class);
         return found.isRegularFile()
                 ? new SourceFile(
@@ -38,7 +38,7 @@ public record SourceFile(Path path, String identity, long sizeBytes) {
         }
         String now;
         try {
-            now = look(path).identity;
+            now = stat(path).identity;
         } catch (NoSuchFileException e) {
             now = identity;
         }

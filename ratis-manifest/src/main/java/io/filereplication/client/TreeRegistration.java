@@ -140,7 +140,7 @@ final class TreeRegistration {
      * @return false if no file could begin, because other batches have used up the limit of puts
      */
     private synchronized boolean conclude(List<FilePath> batch, List<CompletableFuture<FileEntry>> files) {
-        Map<FilePath, Throwable> refused = new LinkedHashMap<>();
+        Map<FilePath, Throwable> rejected = new LinkedHashMap<>();
         for (int i = 0; i < batch.size(); i++) {
             FilePath path = batch.get(i);
             Throwable failure = files.get(i).handle((entry, why) -> why).join();
@@ -152,18 +152,18 @@ final class TreeRegistration {
                     && conflict.present().containsKey(path)) {
                 skipped++;
             } else if (cause instanceof StorageException busy && busy.kind() == StorageException.Kind.BUSY) {
-                refused.put(path, cause);
+                rejected.put(path, cause);
             } else {
                 fail(path, cause);
             }
         }
-        boolean hasPlaces = refused.size() < batch.size();
+        boolean hasPlaces = rejected.size() < batch.size();
         if (!hasPlaces && running == 1) {
-            refused.forEach(this::fail);
+            rejected.forEach(this::fail);
             return true;
         }
-        if (!refused.isEmpty()) {
-            batches.addFirst(List.copyOf(refused.keySet()));
+        if (!rejected.isEmpty()) {
+            batches.addFirst(List.copyOf(rejected.keySet()));
         }
         return hasPlaces;
     }

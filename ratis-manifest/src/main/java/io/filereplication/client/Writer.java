@@ -57,7 +57,7 @@ public final class Writer implements AutoCloseable {
     private static final Duration AFTER_FAILURE = Duration.ofMillis(50);
 
     private static final Duration AFTER_SUCCESS = Duration.ofSeconds(1);
-    private static final Duration LONGEST_PAUSE = Duration.ofSeconds(5);
+    private static final Duration MAX_PAUSE = Duration.ofSeconds(5);
 
     private final NodeId self;
     private final Manifest manifest;
@@ -89,7 +89,7 @@ public final class Writer implements AutoCloseable {
     private Cancellable nextTurn = () -> {};
     private int operations;
     private long bytes;
-    private @Nullable String refusal;
+    private @Nullable String rejection;
     private boolean started;
     private boolean closed;
     private boolean expiring;
@@ -125,8 +125,8 @@ public final class Writer implements AutoCloseable {
             }
             started = true;
         }
-        manifest.watchSession(self, this::look);
-        look();
+        manifest.watchSession(self, this::reload);
+        reload();
     }
 
     /**
@@ -153,12 +153,12 @@ public final class Writer implements AutoCloseable {
     /**
      * Submits one change. Blocks while the queue is full.
      *
-     * @return a call whose {@link Pending#answer()} completes within the time-out
+     * @return a call whose {@link Pending#response()} completes within the time-out
      */
     public Pending submit(Change change) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
         if (encoded.bytes() > settings.maxEntryBytes()) {
-            return Pending.refused(new ChangeRefusedException(
+            return Pending.rejected(new ChangeRefusedException(
                     ChangeRefusedException.Reason.INVALID,
                     "The change has " + encoded.bytes() + " bytes, but a log entry holds at most "
                             + settings.maxEntryBytes() + ": split it",
@@ -166,7 +166,7 @@ public final class Writer implements AutoCloseable {
         }
         int enabled = manifest.enabledFormat();
         if (encoded.format() > enabled) {
-            return Pending.refused(new ChangeRefusedException(
+            return Pending.rejected(new ChangeRefusedException(
                     ChangeRefusedException.Reason.INVALID,
                     "The change needs log format " + encoded.format() + ", but the newest enabled format is " + enabled
                             + ": upgrade every member, then enable the format",
@@ -180,7 +180,7 @@ public final class Writer implements AutoCloseable {
      * after the call and waits until it is applied here.
      */
     public CompletableFuture<Void> awaitCurrent() {
-        return add(new Call(null, null, 0, 0)).answer().thenApply(done -> null);
+        return add(new Call(null, null, 0, 0)).response().thenApply(done -> null);
     }
 
     /** Ends {@code round}, if it is still the current round. */
@@ -195,12 +195,12 @@ public final class Writer implements AutoCloseable {
 
     /** A submitted call. */
     public static final class Pending {
-        private final CompletableFuture<ChangeResult> answer = new CompletableFuture<>();
+        private final CompletableFuture<ChangeResult> response = new CompletableFuture<>();
         private final CompletableFuture<ChangeResult> decided = new CompletableFuture<>();
 
-        private static Pending refused(ChangeRefusedException why) {
+        private static Pending rejected(ChangeRefusedException why) {
             Pending pending = new Pending();
-            pending.answer.completeExceptionally(why);
+            pending.response.completeExceptionally(why);
             pending.decided.completeExceptionally(why);
             return pending;
         }
@@ -209,8 +209,8 @@ public final class Writer implements AutoCloseable {
          * The result for the caller, within the time-out. Fails with {@link ChangeRefusedException} if the change has no effect,
          * and with {@link OutcomeUnknownException} if the outcome is not known yet.
          */
-        public CompletableFuture<ChangeResult> answer() {
-            return answer;
+        public CompletableFuture<ChangeResult> response() {
+            return response;
         }
 
         /** The final outcome, without a time-out. Fails only with {@link ChangeRefusedException}. Never completes if this process ends first. */
@@ -243,44 +243,44 @@ public final class Writer implements AutoCloseable {
             return encoded == null ? 0 : encoded.bytes();
         }
 
-        void refuse(ChangeRefusedException why) {
-            pending.answer.completeExceptionally(why);
+        void reject(ChangeRefusedException why) {
+            pending.response.completeExceptionally(why);
             pending.decided.completeExceptionally(why);
         }
 
         void unknown(String why) {
-            pending.answer.completeExceptionally(new OutcomeUnknownException(
+            pending.response.completeExceptionally(new OutcomeUnknownException(
                     why,
-                    pending.decided.handle((result, refused) -> result != null && result.outcome() == Outcome.DONE)));
+                    pending.decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE)));
         }
 
         void decide(ChangeResult result) {
-            pending.answer.complete(result);
+            pending.response.complete(result);
             pending.decided.complete(result);
         }
     }
 
     private Pending add(Call call) {
         synchronized (this) {
-            boolean hasRoom;
+            boolean hasCapacity;
             try {
-                hasRoom = awaitRoom(call);
+                hasCapacity = awaitCapacity(call);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                return Pending.refused(new ChangeRefusedException(
+                return Pending.rejected(new ChangeRefusedException(
                         ChangeRefusedException.Reason.NOT_SENT,
                         "The caller was interrupted while it waited for space in the queue",
                         Map.of()));
             }
-            if (!hasRoom) {
-                return Pending.refused(new ChangeRefusedException(
+            if (!hasCapacity) {
+                return Pending.rejected(new ChangeRefusedException(
                         ChangeRefusedException.Reason.NOT_SENT,
                         operations
                                 + " puts and deletes of this node already wait for the log. Check that the group has a leader",
                         Map.of()));
             }
             if (closed || session.isReplaced()) {
-                return Pending.refused(ended());
+                return Pending.rejected(ended());
             }
             call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
             waiting.add(call);
@@ -296,8 +296,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /** Blocks until the queue has room for {@code call}. Returns false after the time-out. */
-    private boolean awaitRoom(Call call) throws InterruptedException {
-        if (closed || session.isReplaced() || hasRoom(call)) {
+    private boolean awaitCapacity(Call call) throws InterruptedException {
+        if (closed || session.isReplaced() || hasCapacity(call)) {
             return true;
         }
         if (manifest.isAnnouncing()) {
@@ -311,7 +311,7 @@ public final class Writer implements AutoCloseable {
             }
         });
         try {
-            while (!closed && !session.isReplaced() && !hasRoom(call)) {
+            while (!closed && !session.isReplaced() && !hasCapacity(call)) {
                 if (end - scheduler.nanoTime() <= 0) {
                     return false;
                 }
@@ -323,7 +323,7 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    private boolean hasRoom(Call call) {
+    private boolean hasCapacity(Call call) {
         boolean fits = operations + call.operations() <= settings.maxPendingOperations()
                 && bytes + call.bytes() <= settings.maxPendingBytes();
         return operations == 0 || fits;
@@ -376,7 +376,7 @@ public final class Writer implements AutoCloseable {
                     Duration least = taken && session.isOpen() ? AFTER_SUCCESS : AFTER_FAILURE;
                     Duration doubled = pause.multipliedBy(2);
                     Duration atLeast = doubled.compareTo(least) < 0 ? least : doubled;
-                    pause = atLeast.compareTo(LONGEST_PAUSE) < 0 ? atLeast : LONGEST_PAUSE;
+                    pause = atLeast.compareTo(MAX_PAUSE) < 0 ? atLeast : MAX_PAUSE;
                     sent = entry;
                     sending = false;
                     nextTurn = scheduler.schedule(pause, this::sendSoon);
@@ -416,7 +416,7 @@ public final class Writer implements AutoCloseable {
                 enablesFormat = Math.max(enablesFormat, call.enablesFormat);
             }
             inFlight = calls;
-            refusal = null;
+            rejection = null;
             session.write(changes, endsRound, enablesFormat);
         }
         return session.toSend();
@@ -433,12 +433,12 @@ public final class Writer implements AutoCloseable {
         } catch (IOException | RuntimeException | Error e) {
             failures.increment();
             LOG.debug("{} got no answer to a log entry and sends it again", self, e);
-            String why = refusal(e);
+            String why = rejection(e);
             if (why != null) {
                 synchronized (this) {
-                    if (session.toSend() == entry && refusal == null) {
-                        refusal = why;
-                        session.refuse();
+                    if (session.toSend() == entry && rejection == null) {
+                        rejection = why;
+                        session.reject();
                     }
                 }
             }
@@ -449,7 +449,7 @@ public final class Writer implements AutoCloseable {
     }
 
     /** Returns the reason why the log will never accept this entry, or null if it may. */
-    private static @Nullable String refusal(Throwable failure) {
+    private static @Nullable String rejection(Throwable failure) {
         String why = null;
         int depth = 0;
         for (Throwable cause = failure; cause != null && depth < 10; cause = cause.getCause()) {
@@ -466,13 +466,13 @@ public final class Writer implements AutoCloseable {
     }
 
     /** Reads this node's session from its manifest. Runs on the apply thread, or on a thread that loads a snapshot. */
-    private void look() {
+    private void reload() {
         synchronized (this) {
             if (closed) {
                 return;
             }
             Session shown = manifest.session(self);
-            WriterSession.News news = session.look(shown);
+            WriterSession.News news = session.reload(shown);
             while (news != WriterSession.News.NONE) {
                 switch (news) {
                     case NONE -> {}
@@ -481,7 +481,7 @@ public final class Writer implements AutoCloseable {
                     case LOST -> lost();
                     case REPLACED -> replace();
                 }
-                news = session.look(shown);
+                news = session.reload(shown);
             }
             deliverSoon();
             wake();
@@ -508,16 +508,16 @@ public final class Writer implements AutoCloseable {
 
     private void replace() {
         takeInFlight().forEach(call -> results.add(() -> call.unknown("a newer process of this node has taken over")));
-        refuseWaiting();
+        rejectWaiting();
         results.add(() -> {
             messages.error(LOG, "a newer process of this node has taken over; this process changes no more files");
             replaced.complete(null);
         });
     }
 
-    private void refuseWaiting() {
+    private void rejectWaiting() {
         ChangeRefusedException why = ended();
-        waiting.forEach(call -> results.add(() -> call.refuse(why)));
+        waiting.forEach(call -> results.add(() -> call.reject(why)));
         release(waiting);
         waiting.clear();
     }
@@ -571,14 +571,14 @@ public final class Writer implements AutoCloseable {
         int ordinal = 0;
         for (Call call : takeInFlight()) {
             Change change = call.change;
-            boolean isRefused = change == null
+            boolean isRejected = change == null
                     ? manifest.round() <= call.endsRound || manifest.enabledFormat() < call.enablesFormat
                     : outcomes.isEmpty();
-            if (isRefused) {
-                String reason = refusal == null ? "It had no effect" : "The log refuses it: " + refusal;
+            if (isRejected) {
+                String reason = rejection == null ? "It had no effect" : "The log refuses it: " + rejection;
                 ChangeRefusedException why =
                         new ChangeRefusedException(ChangeRefusedException.Reason.INVALID, reason, Map.of());
-                results.add(() -> call.refuse(why));
+                results.add(() -> call.reject(why));
                 continue;
             }
             Outcome outcome = change == null ? Outcome.DONE : Outcome.ofCode(outcomes.byteAt(place++));
@@ -621,13 +621,13 @@ public final class Writer implements AutoCloseable {
                 ChangeRefusedException.Reason.NOT_SENT,
                 "The log accepted no entry of this node within " + time + ". Check that the group has a leader",
                 Map.of());
-        unsent.forEach(call -> results.add(() -> call.refuse(why)));
+        unsent.forEach(call -> results.add(() -> call.reject(why)));
         long next = Long.MAX_VALUE;
         for (Call call : inFlight) {
             long left = call.deadline - now;
             if (left > 0) {
                 next = Math.min(next, left);
-            } else if (!call.pending.answer.isDone()) {
+            } else if (!call.pending.response.isDone()) {
                 results.add(() -> call.unknown("no answer came within " + time));
             }
         }
@@ -649,11 +649,11 @@ public final class Writer implements AutoCloseable {
 
     /** Counters of this writer. */
     public ClientNumbers numbers() {
-        long waitingForAnswer;
+        long awaitingReply;
         synchronized (this) {
-            waitingForAnswer = sender == null ? 0 : 1;
+            awaitingReply = sender == null ? 0 : 1;
         }
-        return new ClientNumbers(proposals.sum(), failures.sum(), waitingForAnswer, latency.counts());
+        return new ClientNumbers(proposals.sum(), failures.sum(), awaitingReply, latency.counts());
     }
 
     /** Refuses the queued calls, and answers the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does not wait for the log. */
@@ -665,7 +665,7 @@ public final class Writer implements AutoCloseable {
             }
             closed = true;
             takeInFlight().forEach(call -> results.add(() -> call.unknown("node " + self + " was closed")));
-            refuseWaiting();
+            rejectWaiting();
             nextTurn.cancel();
             if (sender != null) {
                 sender.interrupt();

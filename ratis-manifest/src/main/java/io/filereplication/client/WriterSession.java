@@ -97,7 +97,7 @@ final class WriterSession {
      * Call this when the log will never accept the entry in flight. An earlier copy of the entry may still reach the log. So an
      * empty entry with the same sequence number is sent, and the log applies only the first of the two.
      */
-    void refuse() {
+    void reject() {
         if (isOpen() && isBusy()) {
             inFlight = LogEntries.changes(node, epoch, sequence + 1, List.of(), 0, 0);
         }
@@ -109,7 +109,7 @@ final class WriterSession {
     }
 
     /** Updates this object from {@code shown}, this node's session in its own manifest. */
-    News look(@Nullable Session shown) {
+    News reload(@Nullable Session shown) {
         if (replaced) {
             return News.NONE;
         }
@@ -119,7 +119,7 @@ final class WriterSession {
             opening = null;
         }
         if (shown == null || !shown.process().equals(process)) {
-            return lookAtOthers(shown);
+            return reloadForeign(shown);
         }
         if (epoch != shown.epoch()) {
             boolean wasOpen = isOpen();
@@ -138,7 +138,7 @@ final class WriterSession {
         return News.NONE;
     }
 
-    private News lookAtOthers(@Nullable Session shown) {
+    private News reloadForeign(@Nullable Session shown) {
         boolean wasOpen = isOpen();
         epoch = Session.NONE;
         inFlight = null;

@@ -12,11 +12,11 @@ import java.time.Duration;
  */
 public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int maxEntryBytes, Duration timeout) {
     /** Ratis's limit for one log entry, less the bytes that Ratis adds. */
-    public static final int ENTRY_LIMIT_BYTES = 4_000_000;
+    public static final int MAX_ENTRY_BYTES = 4_000_000;
 
     public WriterSettings {
         range("maxPendingOperations", maxPendingOperations, 1, Integer.MAX_VALUE);
-        range("maxEntryBytes", maxEntryBytes, 16 * 1024, ENTRY_LIMIT_BYTES);
+        range("maxEntryBytes", maxEntryBytes, 16 * 1024, MAX_ENTRY_BYTES);
         range("maxPendingBytes", maxPendingBytes, maxEntryBytes, Long.MAX_VALUE);
         range("timeout in ms", timeout.toMillis(), 1, Integer.MAX_VALUE);
     }
@@ -29,7 +29,7 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
 
     /** At most 100,000 operations and 64 MiB pending, log entries of up to 4 MB, and a time-out of 30 s. */
     public static WriterSettings defaults() {
-        return new WriterSettings(100_000, 64L << 20, ENTRY_LIMIT_BYTES, Duration.ofSeconds(30));
+        return new WriterSettings(100_000, 64L << 20, MAX_ENTRY_BYTES, Duration.ofSeconds(30));
     }
 
     /** Returns a copy with log entries of at most {@code bytes}. */

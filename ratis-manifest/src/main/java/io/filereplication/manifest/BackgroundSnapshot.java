@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
  */
 final class BackgroundSnapshot implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(BackgroundSnapshot.class);
-    private static final Duration CLOSE_PATIENCE = Duration.ofSeconds(10);
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
 
     /** Pause after the first failure. Each further one doubles it. */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
@@ -109,12 +109,12 @@ final class BackgroundSnapshot implements AutoCloseable {
         }
     }
 
-    /** Waits until the current snapshot is written. Returns false after {@code limit}. */
-    boolean awaitWritten(Duration limit) throws InterruptedException {
+    /** Waits until the current snapshot is written. Returns false after {@code timeout}. */
+    boolean awaitWritten(Duration timeout) throws InterruptedException {
         Future<?> now = running;
         try {
             if (now != null) {
-                now.get(limit.toNanos(), TimeUnit.NANOSECONDS);
+                now.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
             }
             return true;
         } catch (TimeoutException e) {
@@ -234,7 +234,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     public void close() {
         writer.shutdown();
         try {
-            if (!writer.awaitTermination(CLOSE_PATIENCE.toMillis(), TimeUnit.MILLISECONDS)) {
+            if (!writer.awaitTermination(CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
                 writer.shutdownNow();
             }
         } catch (InterruptedException e) {

@@ -71,14 +71,14 @@ final class ChangePlan {
     }
 
     private void plan(Change.Delete delete) {
-        FileEntry before = look(delete.path(), delete.expected());
+        FileEntry before = lookUp(delete.path(), delete.expected());
         if (before != null) {
             add(new Edit(before.path(), before, null));
         }
     }
 
     private void plan(Change.Put put, Lsn at) {
-        FileEntry before = look(put.path(), put.expected());
+        FileEntry before = lookUp(put.path(), put.expected());
         if (before == null) {
             conflict |= isDirectory(put.path()) || isBelowFile(put.path());
         }
@@ -101,7 +101,7 @@ final class ChangePlan {
     }
 
     /** Returns the current entry of a path that the change names for the first time. */
-    private @Nullable FileEntry look(FilePath path, Change.@Nullable Expected expected) {
+    private @Nullable FileEntry lookUp(FilePath path, Change.@Nullable Expected expected) {
         if (!single && !named.add(path)) {
             throw new IllegalArgumentException("A change names " + path + " twice");
         }

@@ -522,7 +522,7 @@ public final class Manifest implements ManifestView {
                 counters.loadedIndex.get(),
                 counters.replacements.get(),
                 counters.changesDone.get(),
-                counters.changesRefused.get(),
+                counters.changesRejected.get(),
                 counters.changesExpired.get(),
                 counters.entriesWithoutEffect.get(),
                 counters.unreadableEntries.get(),

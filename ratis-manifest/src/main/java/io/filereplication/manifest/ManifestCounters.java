@@ -11,7 +11,7 @@ final class ManifestCounters {
     final AtomicLong loadedIndex = new AtomicLong(-1);
     final AtomicLong replacements = new AtomicLong();
     final AtomicLong changesDone = new AtomicLong();
-    final AtomicLong changesRefused = new AtomicLong();
+    final AtomicLong changesRejected = new AtomicLong();
     final AtomicLong changesExpired = new AtomicLong();
     final AtomicLong entriesWithoutEffect = new AtomicLong();
     final AtomicLong unreadableEntries = new AtomicLong();
@@ -26,7 +26,7 @@ final class ManifestCounters {
         for (int i = 0; i < session.outcomes().size(); i++) {
             switch (session.outcome(i)) {
                 case DONE -> changesDone.incrementAndGet();
-                case CONFLICT, INVALID -> changesRefused.incrementAndGet();
+                case CONFLICT, INVALID -> changesRejected.incrementAndGet();
                 case EXPIRED -> changesExpired.incrementAndGet();
             }
         }

@@ -65,12 +65,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private static final Logger LOG = LoggerFactory.getLogger(ManifestStateMachine.class);
 
     /** If an operator asked for a snapshot, log entries wait at most this long for it. */
-    private static final Duration ENTRY_WAITS = Duration.ofMillis(50);
+    private static final Duration BUSY_SNAPSHOT_TIMEOUT = Duration.ofMillis(50);
 
     /** If an operator asked for a snapshot, an idle node waits at most this long for it. */
-    private static final Duration REQUEST_WAITS = Duration.ofSeconds(10);
+    private static final Duration IDLE_SNAPSHOT_TIMEOUT = Duration.ofSeconds(10);
 
-    private static final Duration LOOK = Duration.ofMillis(1);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
 
     private final Manifest manifest;
     private final StateMachineObserver observer;
@@ -78,11 +78,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private final SnapshotFiles files;
     private final AtomicLong installedIndex = new AtomicLong(-1);
     /** Ratis asks for a snapshot when this many entries were applied since the index that it got last. */
-    private volatile long askedEvery = Long.MAX_VALUE;
+    private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The index that Ratis got last. It must never go back, because Ratis then closes the group on this server. */
-    private volatile long answered = -1;
+    private volatile long reportedIndex = -1;
 
-    private volatile @Nullable Function<ByteString, Optional<ByteString>> memberAnswerer;
+    private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
 
     /** Creates the state machine of {@code group}. {@code observer} gets the events that are not in the manifest. */
     public ManifestStateMachine(GroupId group, StateMachineObserver observer) {
@@ -115,8 +115,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
      * Sets the function that answers other members' questions, which arrive as stale reads. It is called on threads of Ratis, so
      * it must not block. It returns nothing for an invalid question.
      */
-    public void answerMembers(Function<ByteString, Optional<ByteString>> answerer) {
-        memberAnswerer = answerer;
+    public void answerMembers(Function<ByteString, Optional<ByteString>> handler) {
+        memberHandler = handler;
     }
 
     /** Lets the snapshot at the start use the journal's objects for equal entries. Otherwise each entry would be in the heap twice. */
@@ -148,7 +148,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
         RaftProperties properties = server.getProperties();
         if (RaftServerConfigKeys.Snapshot.autoTriggerEnabled(properties)) {
-            askedEvery = RaftServerConfigKeys.Snapshot.autoTriggerThreshold(properties);
+            autoTriggerThreshold = RaftServerConfigKeys.Snapshot.autoTriggerThreshold(properties);
         }
         getLifeCycle()
                 .startAndTransition(
@@ -171,12 +171,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private void startAfter(TermIndex snapshot) {
         setLastAppliedTermIndex(snapshot);
         snapshots.found(snapshot.getIndex());
-        answered = snapshot.getIndex();
+        reportedIndex = snapshot.getIndex();
     }
 
     private @Nullable TermIndex loadNewest(RaftStorage storage, LogSegments log) throws IOException {
         try {
-            return new SnapshotLoader(files, log).loadNewestWhole(manifest, storage);
+            return new SnapshotLoader(files, log).loadNewestIntact(manifest, storage);
         } catch (UnsupportedSnapshotException e) {
             SingleFileSnapshotInfo newer = files.newestFirst().get(0);
             stopBefore(new StoppedBefore(newer.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
@@ -257,11 +257,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 .setClientRequest(request)
                 .build();
         StoppedBefore reason = manifest.stopped();
-        String refusal = manifest.refusal(request.getMessage().getContent());
+        String rejection = manifest.refusal(request.getMessage().getContent());
         if (reason != null) {
             transaction.setException(stoppedException(reason));
-        } else if (refusal != null) {
-            transaction.setException(new InvalidProposalException("The proposal was refused: " + refusal));
+        } else if (rejection != null) {
+            transaction.setException(new InvalidProposalException("The proposal was refused: " + rejection));
         }
         return transaction;
     }
@@ -300,7 +300,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private void applied(long term, long index) {
         updateLastAppliedTermIndex(term, index);
         if (getLifeCycleState() == LifeCycle.State.RUNNING && manifest.isSettled()) {
-            snapshots.beginIfDue(manifest, term, Math.max(1, askedEvery / 2));
+            snapshots.beginIfDue(manifest, term, Math.max(1, autoTriggerThreshold / 2));
         }
     }
 
@@ -324,28 +324,28 @@ public final class ManifestStateMachine extends BaseStateMachine {
         if (!possible) {
             return RaftLog.INVALID_LOG_INDEX;
         }
-        boolean isRequested = applied.getIndex() - answered < askedEvery;
+        boolean isRequested = applied.getIndex() - reportedIndex < autoTriggerThreshold;
         long taken = isRequested ? requested(applied) : snapshots.olderIndex();
-        if (taken <= answered && !isRequested) {
+        if (taken <= reportedIndex && !isRequested) {
             return RaftLog.INVALID_LOG_INDEX;
         }
-        answered = taken;
+        reportedIndex = taken;
         return taken;
     }
 
     /**
-     * Begins a snapshot, and waits for it as long as no client waits for a log entry, and then at most {@link #ENTRY_WAITS} longer.
+     * Begins a snapshot, and waits for it as long as no client waits for a log entry, and then at most {@link #BUSY_SNAPSHOT_TIMEOUT} longer.
      * If the snapshot takes more time, returns the index of the previous one.
      */
     private long requested(TermIndex applied) throws IOException {
         snapshots.begin(manifest, applied.getTerm());
-        long end = System.nanoTime() + REQUEST_WAITS.toNanos();
+        long end = System.nanoTime() + IDLE_SNAPSHOT_TIMEOUT.toNanos();
         boolean isBusy = false;
         try {
-            while (!snapshots.awaitWritten(LOOK) && System.nanoTime() - end < 0) {
+            while (!snapshots.awaitWritten(POLL_INTERVAL) && System.nanoTime() - end < 0) {
                 if (!isBusy && hasWaitingEntry(applied.getIndex())) {
                     isBusy = true;
-                    end = Math.min(end, System.nanoTime() + ENTRY_WAITS.toNanos());
+                    end = Math.min(end, System.nanoTime() + BUSY_SNAPSHOT_TIMEOUT.toNanos());
                 }
             }
         } catch (InterruptedException e) {
@@ -388,13 +388,13 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /** Answers a question of another member; see {@link #answerMembers}. */
     @Override
     public CompletableFuture<Message> queryStale(Message request, long minIndex) {
-        Function<ByteString, Optional<ByteString>> answerer = memberAnswerer;
-        if (answerer == null) {
+        Function<ByteString, Optional<ByteString>> handler = memberHandler;
+        if (handler == null) {
             return CompletableFuture.failedFuture(new StateMachineException("This node does not answer queries yet"));
         }
         try {
-            return answerer.apply(request.getContent())
-                    .map(answer -> CompletableFuture.completedFuture(Message.valueOf(answer)))
+            return handler.apply(request.getContent())
+                    .map(response -> CompletableFuture.completedFuture(Message.valueOf(response)))
                     .orElseGet(() -> CompletableFuture.failedFuture(
                             new StateMachineException("A manifest answers only the questions of members")));
         } catch (RuntimeException e) {

@@ -48,7 +48,7 @@ final class SnapshotFiles implements StateMachineStorage {
     private static final String DAMAGED = ".damaged";
 
     /** Ratis extends a file of its log by 4 MiB at a time. */
-    private static final long ROOM_FOR_LOG = 8 << 20;
+    private static final long LOG_RESERVE_BYTES = 8 << 20;
 
     private final Executor cleaner;
     private final Supplier<NodeLog> log;
@@ -57,7 +57,7 @@ final class SnapshotFiles implements StateMachineStorage {
     private volatile @Nullable Path received;
     private volatile List<SingleFileSnapshotInfo> newestFirst = List.of();
     private volatile boolean cleanedUp;
-    private final AtomicLong looks = new AtomicLong();
+    private final AtomicLong refreshes = new AtomicLong();
     private long shown;
 
     /** {@code cleaner} deletes old snapshots. */
@@ -186,7 +186,7 @@ final class SnapshotFiles implements StateMachineStorage {
 
     /** Reads the directory again. */
     void refresh() throws IOException {
-        long look = looks.incrementAndGet();
+        long refresh = refreshes.incrementAndGet();
         List<SingleFileSnapshotInfo> found = new ArrayList<>();
         try (DirectoryStream<Path> files = Files.newDirectoryStream(directory())) {
             for (Path file : files) {
@@ -198,13 +198,13 @@ final class SnapshotFiles implements StateMachineStorage {
             }
         }
         found.sort(Comparator.comparingLong(SingleFileSnapshotInfo::getIndex).reversed());
-        show(look, List.copyOf(found));
+        show(refresh, List.copyOf(found));
     }
 
     /** Stores what a read of the directory has found. If two reads overlap, the one that began later wins. */
-    private synchronized void show(long look, List<SingleFileSnapshotInfo> found) {
-        if (look > shown) {
-            shown = look;
+    private synchronized void show(long refresh, List<SingleFileSnapshotInfo> found) {
+        if (refresh > shown) {
+            shown = refresh;
             newestFirst = found;
             cleanedUp = false;
         }
@@ -243,7 +243,7 @@ final class SnapshotFiles implements StateMachineStorage {
 
     /** Writes {@code snapshot} durably. Steps: write a temporary file, fsync it, rename it, fsync the directory. */
     void write(ManifestSnapshot snapshot, long term) throws IOException {
-        checkRoom();
+        checkFreeSpace();
         Path target = directory().resolve("snapshot." + term + "_" + snapshot.index());
         Path unfinished = directory().resolve(nameOf(target) + UNFINISHED);
         try {
@@ -265,10 +265,10 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /** Checks that the disk has room for a snapshot that is a quarter larger than the newest one, and then still for the Raft log. */
-    private void checkRoom() throws IOException {
+    private void checkFreeSpace() throws IOException {
         SingleFileSnapshotInfo newest = getLatestSnapshot();
         long size = newest == null ? 0 : Files.size(newest.getFile().getPath());
-        long needed = size + size / 4 + ROOM_FOR_LOG;
+        long needed = size + size / 4 + LOG_RESERVE_BYTES;
         long usable = disk.usableBytes(directory());
         if (usable < needed) {
             throw new IOException(

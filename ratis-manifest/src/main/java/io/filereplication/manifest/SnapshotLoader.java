@@ -31,7 +31,7 @@ final class SnapshotLoader {
 
     /** Loads the newest undamaged snapshot into {@code manifest}. Returns its position, or null if the log must be applied from the beginning. */
     @Nullable
-    TermIndex loadNewestWhole(Manifest manifest, RaftStorage storage) throws IOException {
+    TermIndex loadNewestIntact(Manifest manifest, RaftStorage storage) throws IOException {
         while (true) {
             List<SingleFileSnapshotInfo> candidates = files.newestFirst();
             checkLogReaches(candidates.isEmpty() ? -1 : candidates.get(0).getIndex(), storage);

@@ -101,7 +101,7 @@ final class SnapshotReader {
         M message = parser.parseFrom(messages);
         messages.checkLastTagWas(0);
         messages.popLimit(limit);
-        refuseUnknown(message);
+        rejectUnknown(message);
         return message;
     }
 
@@ -123,16 +123,16 @@ final class SnapshotReader {
     }
 
     /** Refuses a field that this build does not know. Ignoring the field would make this manifest differ from the others. */
-    private void refuseUnknown(Message message) {
+    private void rejectUnknown(Message message) {
         if (LogEntries.unknown(message)) {
             neededFormat = Math.max(neededFormat, supportedFormat + 1);
         }
     }
 
     private void entry(EntryProto message) throws IOException {
-        message.getAttributesList().forEach(this::refuseUnknown);
-        refuseUnknown(message.getContentLsn());
-        refuseUnknown(message.getLsn());
+        message.getAttributesList().forEach(this::rejectUnknown);
+        rejectUnknown(message.getContentLsn());
+        rejectUnknown(message.getLsn());
         ManifestState target = state();
         FileEntry entry = ManifestCodec.entry(message, target.origins);
         if (!entries.add(shared(entry))) {

@@ -457,7 +457,7 @@ final class GroupParts implements AutoCloseable {
     /** Ends {@code round} on a worker, because the writer's queue may be full. The future always completes, even if the log accepts nothing. */
     private CompletableFuture<?> endRound(long round) {
         return CompletableFuture.completedFuture(round)
-                .thenComposeAsync(ended -> writer.endRound(ended).answer(), clientScheduler::executeSoon);
+                .thenComposeAsync(ended -> writer.endRound(ended).response(), clientScheduler::executeSoon);
     }
 
     Manifest manifest() {

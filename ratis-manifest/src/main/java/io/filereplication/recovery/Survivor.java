@@ -188,7 +188,7 @@ public final class Survivor implements AutoCloseable {
     }
 
     private boolean hasFile(String name, FileEntry entry) throws StorageException {
-        Disk.Seen seen = disk == null ? null : disk.look(name);
+        Disk.Seen seen = disk == null ? null : disk.stat(name);
         return seen != null && seen.isFile() && seen.stamp().sizeBytes() == entry.sizeBytes();
     }
 

@@ -34,11 +34,11 @@ import org.slf4j.LoggerFactory;
  * <p>The day begins again when a member returns to an older build. A lost file also begins the day again, on this node only. A
  * clock that jumps can make the day longer or shorter, but the log does not depend on the clock.
  *
- * <p>Only one thread at a time may call {@link #look}. {@link #enableNow} is thread-safe.
+ * <p>Only one thread at a time may call {@link #poll}. {@link #enableNow} is thread-safe.
  */
 public final class FormatUpgrade {
     /** How long an operator can return to the older build after the last member was upgraded. */
-    public static final Duration ROOM_TO_GO_BACK = Duration.ofDays(1);
+    public static final Duration ROLLBACK_WINDOW = Duration.ofDays(1);
 
     private static final Logger LOG = LoggerFactory.getLogger(FormatUpgrade.class);
 
@@ -80,7 +80,7 @@ public final class FormatUpgrade {
     }
 
     /** Looks at the members' sessions. Each node calls this every few seconds. A leader also enables the format if it is time. */
-    public void look(boolean isLeader) throws IOException {
+    public void poll(boolean isLeader) throws IOException {
         // Before the session is open, the manifest may show members as they were in the past.
         if (!writer.opened().isDone()) {
             return;
@@ -113,10 +113,10 @@ public final class FormatUpgrade {
                     "every member understands log format {}; it is enabled in {} hours, or now by 'member enable-format'. Until then,"
                             + " all members can return to the older build",
                     format,
-                    ROOM_TO_GO_BACK.toHours());
+                    ROLLBACK_WINDOW.toHours());
             Files.writeString(file, format + " " + now + "\n");
         }
-        return !now.isBefore(day.at().plus(ROOM_TO_GO_BACK));
+        return !now.isBefore(day.at().plus(ROLLBACK_WINDOW));
     }
 
     private void forget() throws IOException {
@@ -176,7 +176,7 @@ public final class FormatUpgrade {
                     + ". Start each member with the new build, or remove it");
         }
         try {
-            var unused = writer.enableFormat(newestFormat).answer().get();
+            var unused = writer.enableFormat(newestFormat).response().get();
         } catch (ExecutionException e) {
             throw new IOException(
                     "Log format " + newestFormat + " is not enabled yet: " + Reasons.of(e) + ". Try again", e);

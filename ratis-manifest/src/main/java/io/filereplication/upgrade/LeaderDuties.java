@@ -58,15 +58,15 @@ public final class LeaderDuties {
     }
 
     public void begin() {
-        scheduler.schedule(INTERVAL, () -> scheduler.executeSoon(this::look));
+        scheduler.schedule(INTERVAL, () -> scheduler.executeSoon(this::poll));
     }
 
-    private void look() {
+    private void poll() {
         try {
             boolean leads = isLeader.getAsBoolean();
             StoppedBefore stopped = manifest.stopped();
             if (stopped == null) {
-                upgrade.look(leads);
+                upgrade.poll(leads);
             } else if (leads) {
                 handOver(members.get(), stopped.neededFormat());
             }

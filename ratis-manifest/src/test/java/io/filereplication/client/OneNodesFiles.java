@@ -114,7 +114,7 @@ final class OneNodesFiles {
     }
 
     private CompletableFuture<?> endRound(long round) {
-        return writer.endRound(round).answer();
+        return writer.endRound(round).response();
     }
 
     /** Starts the puller, which publishes registered files. */

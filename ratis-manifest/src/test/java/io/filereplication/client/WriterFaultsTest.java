@@ -173,7 +173,7 @@ final class WriterFaultsTest {
             changes.forEach((path, pending) -> {
                 int effect = effects.getOrDefault(path, 0);
                 assertThat(effect).as("effects of %s", path).isLessThanOrEqualTo(1);
-                assertThat(pending.answer()).as("answer of %s", path).isDone();
+                assertThat(pending.response()).as("answer of %s", path).isDone();
                 if (pending.decided().isDone()) {
                     assertThat(isDone(pending.decided()))
                             .as("final outcome of %s", path)
@@ -183,9 +183,9 @@ final class WriterFaultsTest {
                             .as("%s is never decided", path)
                             .isTrue();
                 }
-                if (!(catchThrowable(pending.answer()::join) != null
-                        && catchThrowable(pending.answer()::join).getCause() instanceof OutcomeUnknownException)) {
-                    assertThat(isDone(pending.answer()))
+                if (!(catchThrowable(pending.response()::join) != null
+                        && catchThrowable(pending.response()::join).getCause() instanceof OutcomeUnknownException)) {
+                    assertThat(isDone(pending.response()))
                             .as("answer of %s", path)
                             .isEqualTo(effect == 1);
                 }

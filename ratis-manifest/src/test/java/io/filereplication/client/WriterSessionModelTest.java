@@ -359,7 +359,7 @@ class WriterSessionModelTest {
                 process.load(usable.get(chosen));
             }
             tell(() -> process + " starts at " + process.manifest.appliedIndex());
-            process.look();
+            process.reload();
         }
 
         private void crash(Node node) throws IOException {
@@ -412,7 +412,7 @@ class WriterSessionModelTest {
             this.node = node;
             this.number = number;
             this.session = new WriterSession(node.id, new UUID(1, number));
-            manifest.watchSession(node.id, this::look);
+            manifest.watchSession(node.id, this::reload);
         }
 
         private boolean hasDisk() {
@@ -461,8 +461,8 @@ class WriterSessionModelTest {
                     () -> this + " shows " + here + " at " + index + ", others show " + world.states.get(index));
         }
 
-        void look() {
-            WriterSession.News news = session.look(manifest.session(node.id));
+        void reload() {
+            WriterSession.News news = session.reload(manifest.session(node.id));
             if (news != WriterSession.News.NONE) {
                 world.tell(() -> this + " hears at " + manifest.appliedIndex() + ": " + news);
             }
@@ -483,7 +483,7 @@ class WriterSessionModelTest {
             List<Call> decided = inFlight;
             inFlight = List.of();
             if (session.outcomes().isEmpty()) {
-                decided.forEach(this::refuse);
+                decided.forEach(this::reject);
                 return;
             }
             for (int i = 0; i < decided.size(); i++) {
@@ -495,12 +495,12 @@ class WriterSessionModelTest {
                 if (outcome == Outcome.EXPIRED) {
                     waiting.add(call);
                 } else if (outcome != Outcome.DONE) {
-                    refuse(call);
+                    reject(call);
                 }
             }
         }
 
-        private void refuse(Call call) {
+        private void reject(Call call) {
             world.refused.add(Integer.toString(call.id));
             world.checkFiles();
         }
@@ -557,9 +557,9 @@ class WriterSessionModelTest {
             if (isRefused && (world.settling || world.random.nextBoolean())) {
                 world.tell(() -> this + " hears that the log will never take its entry");
                 if (world.without == Rule.EMPTY) {
-                    inFlight.forEach(this::refuse);
+                    inFlight.forEach(this::reject);
                 } else {
-                    session.refuse();
+                    session.reject();
                 }
                 return;
             }

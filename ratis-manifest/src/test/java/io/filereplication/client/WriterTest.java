@@ -92,9 +92,9 @@ final class WriterTest {
     }
 
     private static Outcome outcome(Pending pending) {
-        assertThat(pending.answer()).isCompleted();
-        assertThat(pending.decided()).isCompletedWithValue(pending.answer().join());
-        return pending.answer().join().outcome();
+        assertThat(pending.response()).isCompleted();
+        assertThat(pending.decided()).isCompletedWithValue(pending.response().join());
+        return pending.response().join().outcome();
     }
 
     private static Throwable failure(CompletableFuture<?> future) {
@@ -103,7 +103,7 @@ final class WriterTest {
     }
 
     private static void assertRefused(Pending pending, Reason reason) {
-        for (CompletableFuture<?> end : List.of(pending.answer(), pending.decided())) {
+        for (CompletableFuture<?> end : List.of(pending.response(), pending.decided())) {
             assertThat(failure(end))
                     .isInstanceOfSatisfying(
                             ChangeRefusedException.class,
@@ -112,7 +112,7 @@ final class WriterTest {
     }
 
     private static CompletableFuture<ChangeResult> later(Pending pending) {
-        assertThat(failure(pending.answer())).isInstanceOf(OutcomeUnknownException.class);
+        assertThat(failure(pending.response())).isInstanceOf(OutcomeUnknownException.class);
         return pending.decided();
     }
 
@@ -137,7 +137,7 @@ final class WriterTest {
         assertThat(outcome(first)).isEqualTo(Outcome.DONE);
         assertThat(others).hasSize(15).allMatch(each -> outcome(each) == Outcome.DONE);
         for (int i = 0; i < others.size(); i++) {
-            assertThat(others.get(i).answer().join().at()).isEqualTo(new Lsn(2, i));
+            assertThat(others.get(i).response().join().at()).isEqualTo(new Lsn(2, i));
         }
         assertIdle();
     }
@@ -178,10 +178,10 @@ final class WriterTest {
         Pending next = submit(change(List.of("a"), content("b", "3", null)));
         time.runReady();
 
-        ChangeResult first = both.answer().join();
+        ChangeResult first = both.response().join();
         assertThat(first.present()).containsOnlyKeys(path("b"));
-        assertThat(next.answer().join().present()).containsOnlyKeys(path("b"));
-        assertThat(next.answer().join().at()).isEqualTo(new Lsn(1, 3));
+        assertThat(next.response().join().present()).containsOnlyKeys(path("b"));
+        assertThat(next.response().join().at()).isEqualTo(new Lsn(1, 3));
     }
 
     @Test
@@ -189,7 +189,8 @@ final class WriterTest {
         open();
         log.fates.addAll(List.of(Fate.LOST, Fate.ANSWER_LOST, Fate.LOST, Fate.DELAYED));
         Pending put = submit(put("a"));
-        log.meanwhile = () -> assertThat(submit(change(List.of("a"))).answer()).isNotDone();
+        log.meanwhile =
+                () -> assertThat(submit(change(List.of("a"))).response()).isNotDone();
         time.pass(Duration.ofSeconds(5));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
@@ -207,7 +208,7 @@ final class WriterTest {
         time.runReady();
 
         assertThat(outcome(conflict)).isEqualTo(Outcome.CONFLICT);
-        assertThat(conflict.answer().join().present()).containsOnly(Map.entry(path("a"), present));
+        assertThat(conflict.response().join().present()).containsOnly(Map.entry(path("a"), present));
     }
 
     @Test
@@ -220,7 +221,7 @@ final class WriterTest {
                         .toArray(Change.Put[]::new)));
 
         assertRefused(large, Reason.INVALID);
-        assertThat(failure(large.answer())).hasMessageContaining("16384").hasMessageContaining("split it");
+        assertThat(failure(large.response())).hasMessageContaining("16384").hasMessageContaining("split it");
         assertIdle();
     }
 
@@ -277,7 +278,7 @@ final class WriterTest {
         time.runReady();
 
         assertRefused(refused, Reason.INVALID);
-        assertThat(failure(refused.answer())).hasMessageContaining("refuses");
+        assertThat(failure(refused.response())).hasMessageContaining("refuses");
         assertThat(outcome(next)).isEqualTo(Outcome.DONE);
         assertIdle();
     }
@@ -377,13 +378,13 @@ final class WriterTest {
         time.pass(Duration.ofSeconds(1));
         Pending waiting = submit(put("b"));
         time.pass(TIMEOUT.minusMillis(1_001));
-        assertThat(inFlight.answer()).isNotDone();
+        assertThat(inFlight.response()).isNotDone();
         time.pass(Duration.ofMillis(1));
         CompletableFuture<ChangeResult> later = later(inFlight);
-        assertThat(waiting.answer()).isNotDone();
+        assertThat(waiting.response()).isNotDone();
         time.pass(Duration.ofSeconds(1));
         assertRefused(waiting, Reason.NOT_SENT);
-        assertThat(failure(waiting.answer())).hasMessageContaining("Check that the group has a leader");
+        assertThat(failure(waiting.response())).hasMessageContaining("Check that the group has a leader");
         assertThat(later).isNotDone();
 
         time.pass(Duration.ofHours(1));
@@ -421,7 +422,7 @@ final class WriterTest {
         Pending first = submit(put("a"));
         log.meanwhile = () -> time.full = true;
         time.pass(Duration.ofSeconds(1));
-        assertThat(first.answer()).isNotDone();
+        assertThat(first.response()).isNotDone();
 
         Pending second = submit(put("b"));
         time.full = false;
@@ -439,13 +440,13 @@ final class WriterTest {
         watch(writer.replaced(), "replaced", seen);
         open();
         Pending put = submit(put("a"));
-        watch(put.answer(), "answer", seen);
+        watch(put.response(), "answer", seen);
         watch(put.decided(), "decided", seen);
         watch(awaitCurrent(), "current", seen);
-        watch(writer.endRound(1).answer(), "round", seen);
+        watch(writer.endRound(1).response(), "round", seen);
         time.runReady();
         Pending lost = submit(put("b"));
-        watch(lost.answer(), "unknown", seen);
+        watch(lost.response(), "unknown", seen);
         log.meanwhile = () -> log.open(SELF);
         time.runReady();
 
@@ -465,10 +466,10 @@ final class WriterTest {
         Pending first = submit(put("a"));
         Pending second = submit(put("b"));
         List<Boolean> seen = new ArrayList<>();
-        var unused = first.answer().thenAccept(result -> {
+        var unused = first.response().thenAccept(result -> {
             // This worker is blocked, and other workers continue.
             time.runReady();
-            seen.add(second.answer().isDone());
+            seen.add(second.response().isDone());
         });
         time.runReady();
 
@@ -484,7 +485,7 @@ final class WriterTest {
         Pending put = submit(put("a"));
         time.pass(Duration.ofSeconds(20));
         assertThat(log.leader.get(path("a"))).isNotNull();
-        assertThat(put.answer()).isNotDone();
+        assertThat(put.response()).isNotDone();
         assertThat(log.proposals)
                 .as("few repetitions, because the log has the entry")
                 .hasSizeLessThan(8);
@@ -546,8 +547,8 @@ final class WriterTest {
         time.runReady();
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
-        assertThat(put.answer().join().at()).isEqualTo(new Lsn(1, 0));
-        assertThat(put.answer().join().present()).as("deleted meanwhile").isEmpty();
+        assertThat(put.response().join().at()).isEqualTo(new Lsn(1, 0));
+        assertThat(put.response().join().present()).as("deleted meanwhile").isEmpty();
         log.isBehind = false;
         assertIdle();
     }
@@ -749,7 +750,7 @@ final class WriterTest {
         open();
         log.fates.add(Fate.LOST);
         for (int i = 0; i < 100; i++) {
-            assertThat(submit(put("file-" + i)).answer()).isNotDone();
+            assertThat(submit(put("file-" + i)).response()).isNotDone();
         }
         Waiter waiter = new Waiter(put("more"));
         assertThat(writer.pendingOperations()).isEqualTo(100);
@@ -767,7 +768,7 @@ final class WriterTest {
         open();
         log.fates.add(Fate.LOST);
         for (int i = 0; i < 5; i++) {
-            assertThat(submit(largePut(i)).answer()).isNotDone();
+            assertThat(submit(largePut(i)).response()).isNotDone();
         }
         Waiter waiter = new Waiter(largePut(5));
 
@@ -816,9 +817,9 @@ final class WriterTest {
     private void fill() {
         Pending inFlight = submit(put("in flight"));
         time.runReady();
-        assertThat(inFlight.answer()).isNotDone();
+        assertThat(inFlight.response()).isNotDone();
         for (int i = 1; i < 100; i++) {
-            assertThat(submit(put("file-" + i)).answer()).isNotDone();
+            assertThat(submit(put("file-" + i)).response()).isNotDone();
         }
     }
 
@@ -850,7 +851,7 @@ final class WriterTest {
 
         time.pass(TIMEOUT);
 
-        assertThat(waiter.pending.get().answer()).isCompletedExceptionally();
+        assertThat(waiter.pending.get().response()).isCompletedExceptionally();
         assertRefused(next, Reason.NOT_SENT);
     }
 
@@ -877,7 +878,9 @@ final class WriterTest {
         Pending decided = submit(put("decided"));
         assertThat(time.runOne()).isTrue();
         assertThat(log.manifest.get(path("decided"))).isNotNull();
-        assertThat(decided.answer()).as("no worker has completed the call yet").isNotDone();
+        assertThat(decided.response())
+                .as("no worker has completed the call yet")
+                .isNotDone();
         log.otherwise = Fate.LOST;
         Pending inFlight = submit(put("a"));
         CompletableFuture<Void> current = awaitCurrent();

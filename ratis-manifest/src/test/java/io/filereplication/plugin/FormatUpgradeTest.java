@@ -98,7 +98,7 @@ final class FormatUpgradeTest {
 
     private void lookAfter(Duration later, boolean isLeader) throws IOException {
         now = now.plus(later);
-        upgrade.look(isLeader);
+        upgrade.poll(isLeader);
         scheduler.runAll();
     }
 

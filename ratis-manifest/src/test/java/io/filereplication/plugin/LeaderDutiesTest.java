@@ -113,7 +113,7 @@ final class LeaderDutiesTest {
     @Test
     void theLeaderEnablesAFormatWhenTheDayIsOver() {
         startOther(NEWER);
-        time.advance(FormatUpgrade.ROOM_TO_GO_BACK);
+        time.advance(FormatUpgrade.ROLLBACK_WINDOW);
         assertThat(enabled).isEmpty();
 
         time.advance(Duration.ofMinutes(1));

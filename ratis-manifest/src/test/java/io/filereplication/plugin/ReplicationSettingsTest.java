@@ -44,7 +44,7 @@ class ReplicationSettingsTest {
         assertThat(settings.serve()).isEqualTo(ServeConfig.defaults());
         assertThat(settings.incoming()).isEqualTo(settings.outgoing());
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());
-        assertThat(settings.writer().maxEntryBytes()).isEqualTo(WriterSettings.ENTRY_LIMIT_BYTES);
+        assertThat(settings.writer().maxEntryBytes()).isEqualTo(WriterSettings.MAX_ENTRY_BYTES);
         assertThat(settings.maxPuts()).isEqualTo(Store.MAX_PUTS);
     }
 

@@ -24,11 +24,11 @@ import org.jspecify.annotations.Nullable;
 public interface Disk extends AutoCloseable {
     /** Returns the attributes of the object with this name, or null if there is none. */
     @Nullable
-    Seen look(String name) throws StorageException;
+    Seen stat(String name) throws StorageException;
 
-    /** Returns true if nothing has this name. Cheaper than {@link #look}, but also returns true for all names if the disk was unmounted. */
+    /** Returns true if nothing has this name. Cheaper than {@link #stat}, but also returns true for all names if the disk was unmounted. */
     default boolean isFree(String name) throws StorageException {
-        return look(name) == null;
+        return stat(name) == null;
     }
 
     /** Returns false if no file has this name. Even cheaper than {@link #isFree}, but overlooks a symbolic link without a target. */

@@ -129,7 +129,7 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
-    public @Nullable Seen look(String name) throws StorageException {
+    public @Nullable Seen stat(String name) throws StorageException {
         Path path = place(name);
         try {
             requireOpen();

@@ -47,15 +47,15 @@ public final class SpaceReservations {
 
     private void take(long bytes) throws StorageException {
         if (bytes > SMALL_BYTES) {
-            if (!ask(bytes)) {
+            if (!tryReserve(bytes)) {
                 drainPool();
-                askOrFail(bytes);
+                reserveOrThrow(bytes);
             }
         } else if (!takeFromPool(bytes)) {
-            if (ask(STEP_BYTES)) {
+            if (tryReserve(STEP_BYTES)) {
                 pool(STEP_BYTES - bytes);
             } else {
-                askOrFail(bytes);
+                reserveOrThrow(bytes);
             }
         }
     }
@@ -77,19 +77,19 @@ public final class SpaceReservations {
         pooled = 0;
     }
 
-    private boolean ask(long bytes) throws StorageException {
-        return refusal(bytes) == null;
+    private boolean tryReserve(long bytes) throws StorageException {
+        return shortage(bytes) == null;
     }
 
-    private void askOrFail(long bytes) throws StorageException {
-        String refusal = refusal(bytes);
-        if (refusal != null) {
-            throw new StorageException(StorageException.Kind.NO_ROOM, refusal);
+    private void reserveOrThrow(long bytes) throws StorageException {
+        String shortage = shortage(bytes);
+        if (shortage != null) {
+            throw new StorageException(StorageException.Kind.NO_ROOM, shortage);
         }
     }
 
     /** Reserves {@code bytes} and returns null, or returns the reason for a refusal. */
-    private @Nullable String refusal(long bytes) throws StorageException {
+    private @Nullable String shortage(long bytes) throws StorageException {
         Disk.Space space = disk.space();
         long reserve = reserve(space);
         synchronized (this) {

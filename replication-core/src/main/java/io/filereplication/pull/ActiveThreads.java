@@ -13,7 +13,7 @@ import org.slf4j.LoggerFactory;
  */
 final class ActiveThreads {
     private static final Logger LOG = LoggerFactory.getLogger(ActiveThreads.class);
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(2);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(2);
 
     /** Work that an interrupt ends. */
     @FunctionalInterface
@@ -81,7 +81,7 @@ final class ActiveThreads {
                 }
                 // This sleeps in the scheduler and not on a monitor: in a simulation, the other threads run only while
                 // this one sleeps there.
-                scheduler.sleep(LOOK_AGAIN);
+                scheduler.sleep(POLL_INTERVAL);
             }
         } catch (InterruptedException e) {
             self.interrupt();

@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>After a start or an installed snapshot, the whole difference becomes one change, so readers see the old files until all new ones are
  * here. There are three exceptions: this node has published nothing yet, too many paths differ, or the change takes longer than
- * {@link #PATIENCE}.
+ * {@link #CATCH_UP_CHANGE_TIMEOUT}.
  *
  * <p>A scan begins on request and at intervals. It also begins soon after the queue was full, and some time after a failed pull was dropped
  * from memory.
@@ -42,7 +42,7 @@ final class CatchUpScan {
     /** The largest number of paths that change in one step. A node that is further behind shows files one by one. */
     static final int MAX_CHANGING = 65_536;
     /** How long a node shows the old files after its start or an installed snapshot. */
-    static final Duration PATIENCE = Duration.ofMinutes(1);
+    static final Duration CATCH_UP_CHANGE_TIMEOUT = Duration.ofMinutes(1);
     /** Loading a snapshot or applying a change takes only moments, so this pause does not grow. */
     private static final Duration UNSETTLED_PAUSE = Duration.ofMillis(100);
 
@@ -78,9 +78,9 @@ final class CatchUpScan {
     private volatile boolean opened;
 
     // Schedule of the next scan. Guarded by this.
-    private boolean asked;
+    private boolean requested;
     /** True if the requested scan replaces a running one. */
-    private boolean anew;
+    private boolean restart;
 
     private Scheduler.@Nullable Cancellable periodic;
     private Scheduler.@Nullable Cancellable repeat;
@@ -166,10 +166,10 @@ final class CatchUpScan {
      */
     synchronized void requestSoon() {
         deferred = true;
-        beginWhatWasDeferred();
+        scheduleDeferred();
     }
 
-    private void beginWhatWasDeferred() {
+    private void scheduleDeferred() {
         if (closed || !deferred || scanning || soon != null) {
             return;
         }
@@ -205,7 +205,7 @@ final class CatchUpScan {
     /** Requests a scan. It does not start before {@link #opened()}. Never blocks. */
     void request() {
         synchronized (this) {
-            asked = true;
+            requested = true;
         }
         task.request();
     }
@@ -214,18 +214,18 @@ final class CatchUpScan {
      * Requests a scan and abandons the running one, because the manifest was replaced. The running scan might never end: it may wait for
      * disk space that only the removals of the new scan free.
      */
-    void requestAnew() {
+    void requestRestart() {
         synchronized (this) {
-            asked = true;
-            anew = true;
+            requested = true;
+            restart = true;
         }
         task.request();
     }
 
     /** The queue may have room again. Never blocks. */
-    void roomMade() {
+    void queueHasCapacity() {
         for (Search search : searches) {
-            if (search.mayGoOn()) {
+            if (search.canResume()) {
                 task.request();
             }
         }
@@ -243,7 +243,7 @@ final class CatchUpScan {
     }
 
     private void step() {
-        if (phase != Phase.IDLE && givesWay()) {
+        if (phase != Phase.IDLE && shouldYield()) {
             giveUp();
         }
         long begun = scheduler.nanoTime();
@@ -254,24 +254,24 @@ final class CatchUpScan {
             onePage();
         } catch (StorageException e) {
             counters.storageFailure(LOG, "storage failure during a scan of the manifest; will retry", e);
-            breakOff();
+            abort();
         } catch (RuntimeException e) {
             log.error(LOG, "a scan of the manifest failed unexpectedly; will retry", e);
-            breakOff();
+            abort();
         }
         spentNanos += scheduler.nanoTime() - begun;
         if (phase != Phase.IDLE && !isWaiting() && !task.isPausing()) {
             task.request();
-        } else if (phase == Phase.IDLE && isAsked()) {
+        } else if (phase == Phase.IDLE && isRequested()) {
             task.request();
         }
     }
 
     /** Returns true if the running scan must give way to the requested one. While no pull may start, only a new scan can find files to remove. */
-    private boolean givesWay() {
+    private boolean shouldYield() {
         boolean stuck = isWaiting() && queue.isStopped();
         synchronized (this) {
-            return anew || (asked && stuck);
+            return restart || (requested && stuck);
         }
     }
 
@@ -280,34 +280,34 @@ final class CatchUpScan {
         searches.forEach(search -> search.waitsFor = null);
     }
 
-    private void breakOff() {
+    private void abort() {
         giveUp();
         synchronized (this) {
             scanning = false;
             requestLater();
-            beginWhatWasDeferred();
+            scheduleDeferred();
         }
     }
 
-    private synchronized boolean isAsked() {
-        return asked;
+    private synchronized boolean isRequested() {
+        return requested;
     }
 
     private boolean begin() {
         if (!opened) {
             return false;
         }
-        if (isAsked() && !manifest.isSettled()) {
+        if (isRequested() && !manifest.isSettled()) {
             // Only a settled manifest shows which files a snapshot removed. A full disk may wait for that.
             task.requestIn(UNSETTLED_PAUSE);
             return false;
         }
         synchronized (this) {
-            if (!asked) {
+            if (!requested) {
                 return false;
             }
-            asked = false;
-            anew = false;
+            requested = false;
+            restart = false;
             scanning = true;
             deferred = false;
             if (soon != null) {
@@ -411,7 +411,7 @@ final class CatchUpScan {
         changes.compared(comparison, change);
         queue.changeEnded(queue.all().stream().map(Pull::path).toList());
         if (change != null && changes.isUnfinished(change)) {
-            scheduler.schedule(PATIENCE, () -> scheduler.executeSoon(() -> publishQueue.giveUp(change)));
+            scheduler.schedule(CATCH_UP_CHANGE_TIMEOUT, () -> scheduler.executeSoon(() -> publishQueue.giveUp(change)));
         }
         difference = new State();
         enter(Phase.FINDING_REMOVALS);
@@ -465,7 +465,7 @@ final class CatchUpScan {
             scanning = false;
             restNanos = spentNanos;
             repeats = complete ? 0 : repeats;
-            beginWhatWasDeferred();
+            scheduleDeferred();
         }
     }
 
@@ -488,14 +488,14 @@ final class CatchUpScan {
         }
 
         /** Returns true if the search waits and the queue has room now. */
-        boolean mayGoOn() {
+        boolean canResume() {
             FileEntry next = waitsFor;
             return next != null && queue.isBelowHighWater(next);
         }
 
         /** Checks one page of the manifest, or less if the queue becomes full. */
         void onePage() {
-            if (done || (waitsFor != null && !mayGoOn())) {
+            if (done || (waitsFor != null && !canResume())) {
                 return;
             }
             waitsFor = null;
@@ -505,9 +505,10 @@ final class CatchUpScan {
             long enqueued = 0;
             for (FileEntry entry : page) {
                 if (PullQueue.isSmall(entry) == small) {
-                    PullQueue.Offer offer = queue.isBelowHighWater(entry) ? look(entry) : PullQueue.Offer.FULL;
+                    PullQueue.Offer offer =
+                            queue.isBelowHighWater(entry) ? offerIfMissing(entry) : PullQueue.Offer.FULL;
                     if (offer == PullQueue.Offer.FULL) {
-                        waitForRoom(entry);
+                        awaitCapacity(entry);
                         break;
                     }
                     scanned++;
@@ -518,7 +519,7 @@ final class CatchUpScan {
             progress = progress.counted(scanned, enqueued);
         }
 
-        private PullQueue.@Nullable Offer look(FileEntry entry) {
+        private PullQueue.@Nullable Offer offerIfMissing(FileEntry entry) {
             if (!selection.wants(entry)) {
                 return null;
             }
@@ -533,7 +534,7 @@ final class CatchUpScan {
         /** Returns true if the file is on this node. A file that cannot be checked counts as missing, and its pull checks again. */
         private boolean isHere(FileEntry entry) {
             try {
-                return files.published(entry.path()) != null && files.look(entry) == LocalFiles.Presence.HERE;
+                return files.published(entry.path()) != null && files.lookUp(entry) == LocalFiles.Presence.HERE;
             } catch (StorageException e) {
                 LOG.debug("{}: cannot check if the file is here", entry.version(), e);
                 return false;
@@ -541,7 +542,7 @@ final class CatchUpScan {
         }
 
         /** Sets the flag first and then checks again, so that room made in between is noticed. */
-        private void waitForRoom(FileEntry entry) {
+        private void awaitCapacity(FileEntry entry) {
             waitsFor = entry;
             if (queue.isBelowHighWater(entry)) {
                 waitsFor = null;

@@ -37,7 +37,7 @@ final class EarlyFetch {
     /** The version of a file that is not registered yet. */
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
-    private static final int MAX_WITHOUT_ROOM = 1_024;
+    private static final int MAX_WITHOUT_SPACE = 1_024;
 
     private final PullerConfig config;
     private final LocalFiles files;
@@ -50,7 +50,7 @@ final class EarlyFetch {
     /** Larger files that are being fetched. */
     private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
     /** Larger files whose last fetch found no room, until the member asks again. */
-    private final Set<FileToHold> withoutRoom = ConcurrentHashMap.newKeySet();
+    private final Set<FileToHold> withoutSpace = ConcurrentHashMap.newKeySet();
 
     EarlyFetch(
             PullerConfig config,
@@ -77,15 +77,15 @@ final class EarlyFetch {
         final FileEntry entry;
         /** Null until it is known. */
         @Nullable
-        HoldAnswer answer;
+        HoldAnswer response;
 
-        Item(NodeId asker, FileToHold file) {
+        Item(NodeId requester, FileToHold file) {
             this.file = file;
             this.entry = new FileEntry(
                     file.path(),
                     file.sha256(),
                     file.sizeBytes(),
-                    asker,
+                    requester,
                     Instant.EPOCH,
                     file.attributes(),
                     NOWHERE,
@@ -94,21 +94,22 @@ final class EarlyFetch {
     }
 
     /** Returns an answer for each file, in order. Blocks on the network and the disk. */
-    List<HoldAnswer> hold(NodeId asker, List<FileToHold> wanted) {
-        List<Item> items = wanted.stream().map(file -> new Item(asker, file)).toList();
-        threads.run(() -> hold(items, asker));
+    List<HoldAnswer> hold(NodeId requester, List<FileToHold> wanted) {
+        List<Item> items =
+                wanted.stream().map(file -> new Item(requester, file)).toList();
+        threads.run(() -> hold(items, requester));
         return items.stream()
-                .map(item -> item.answer == null ? HoldAnswer.BUSY : item.answer)
+                .map(item -> item.response == null ? HoldAnswer.BUSY : item.response)
                 .toList();
     }
 
-    private void hold(List<Item> items, NodeId asker) throws InterruptedException {
+    private void hold(List<Item> items, NodeId requester) throws InterruptedException {
         List<Item> toHold = new ArrayList<>();
         for (Item item : items) {
             if (selection.wants(item.entry)) {
                 toHold.add(item);
             } else {
-                item.answer = HoldAnswer.NOT_WANTED;
+                item.response = HoldAnswer.NOT_WANTED;
             }
         }
         List<Item> missing = promise(toHold);
@@ -117,10 +118,10 @@ final class EarlyFetch {
             if (PullQueue.isSmall(item.entry)) {
                 small.add(item);
             } else {
-                fetchInBackground(asker, item);
+                fetchInBackground(requester, item);
             }
         }
-        fetch(asker, small);
+        fetch(requester, small);
     }
 
     /** Promises to hold the files that are already here, and returns the others. */
@@ -135,7 +136,7 @@ final class EarlyFetch {
         for (int i = 0; i < items.size() && i < rounds.size(); i++) {
             Item item = items.get(i);
             if (rounds.get(i) >= 0) {
-                item.answer = HoldAnswer.held(rounds.get(i), item.file.sizeBytes());
+                item.response = HoldAnswer.held(rounds.get(i), item.file.sizeBytes());
             } else {
                 missing.add(item);
             }
@@ -143,13 +144,13 @@ final class EarlyFetch {
         return missing;
     }
 
-    private void fetchInBackground(NodeId asker, Item item) {
-        boolean hadNoRoom = withoutRoom.remove(item.file);
+    private void fetchInBackground(NodeId requester, Item item) {
+        boolean hadNoSpace = withoutSpace.remove(item.file);
         boolean isRunning = background.contains(item.file);
         if (!isRunning && background.size() < config.workers() && background.add(item.file)) {
             isRunning = scheduler.tryExecute(() -> {
                 try {
-                    threads.run(() -> fetchLarge(asker, item.file));
+                    threads.run(() -> fetchLarge(requester, item.file));
                 } finally {
                     background.remove(item.file);
                 }
@@ -158,21 +159,21 @@ final class EarlyFetch {
                 background.remove(item.file);
             }
         }
-        if (hadNoRoom) {
-            item.answer = HoldAnswer.NO_ROOM;
+        if (hadNoSpace) {
+            item.response = HoldAnswer.NO_ROOM;
         } else {
-            item.answer = isRunning ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
+            item.response = isRunning ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
         }
     }
 
-    private void fetchLarge(NodeId asker, FileToHold file) throws InterruptedException {
-        Item item = new Item(asker, file);
-        fetch(asker, List.of(item));
-        if (HoldAnswer.NO_ROOM.equals(item.answer)) {
-            if (withoutRoom.size() >= MAX_WITHOUT_ROOM) {
-                withoutRoom.clear(); // most of these puts have ended
+    private void fetchLarge(NodeId requester, FileToHold file) throws InterruptedException {
+        Item item = new Item(requester, file);
+        fetch(requester, List.of(item));
+        if (HoldAnswer.NO_ROOM.equals(item.response)) {
+            if (withoutSpace.size() >= MAX_WITHOUT_SPACE) {
+                withoutSpace.clear(); // most of these puts have ended
             }
-            withoutRoom.add(file);
+            withoutSpace.add(file);
         }
     }
 
@@ -186,7 +187,7 @@ final class EarlyFetch {
     }
 
     /** Fetches files and promises to hold them. */
-    private void fetch(NodeId asker, List<Item> items) throws InterruptedException {
+    private void fetch(NodeId requester, List<Item> items) throws InterruptedException {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<PullAttempt> open = new ArrayDeque<>();
         List<Item> whole = new ArrayList<>();
@@ -194,7 +195,7 @@ final class EarlyFetch {
         try {
             for (Item item : items) {
                 Pull pull = new Pull(item.entry, Occasion.REGISTERED, scheduler.nanoTime());
-                PullAttempt attempt = new PullAttempt(attemptContext, pull, List.of(asker));
+                PullAttempt attempt = new PullAttempt(attemptContext, pull, List.of(requester));
                 attempts.add(attempt);
                 attempt.openPartial();
                 if (!attempt.hasEnded()) {
@@ -202,19 +203,19 @@ final class EarlyFetch {
                 }
             }
             while (!open.isEmpty()) {
-                PullAttempt.askNextPeer(attemptContext, open);
+                PullAttempt.fetchFromNextPeer(attemptContext, open);
                 open.removeIf(PullAttempt::hasEnded);
             }
             for (int i = 0; i < items.size(); i++) {
                 PullAttempt attempt = attempts.get(i);
-                if (attempt.verdict() == Verdict.WHOLE) {
+                if (attempt.verdict() == Verdict.COMPLETE) {
                     whole.add(items.get(i));
                     received.add(attempt.whole());
                 } else {
                     attempt.closePartial();
                 }
                 if (attempt.verdict() == Verdict.NO_ROOM) {
-                    items.get(i).answer = HoldAnswer.NO_ROOM;
+                    items.get(i).response = HoldAnswer.NO_ROOM;
                 }
             }
             for (Optional<StorageException> failure : files.keep(received)) {

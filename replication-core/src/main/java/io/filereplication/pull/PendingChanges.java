@@ -161,13 +161,13 @@ final class PendingChanges {
     private final Predicate<FileEntry> isHere;
     private final ByPath<ChangeGroup> groups = new ByPath<>();
     /** Groups that must be checked, because a change or a file has arrived. */
-    private final Set<ChangeGroup> toLookAt = new LinkedHashSet<>();
+    private final Set<ChangeGroup> toCheck = new LinkedHashSet<>();
     /** Groups whose begun state was refused by the disk. */
-    private final Set<ChangeGroup> resting = new LinkedHashSet<>();
+    private final Set<ChangeGroup> suspended = new LinkedHashSet<>();
 
     private long lastNumber;
     /** Changes that arrive while the manifest is compared with the files, merged in order; null at other times. */
-    private @Nullable State heard;
+    private @Nullable State buffered;
 
     private long comparisons;
     /** The result of the last comparison, until its paths have changed. */
@@ -180,8 +180,8 @@ final class PendingChanges {
 
     /** Adds a change from the log. */
     synchronized void changed(State change) {
-        if (heard != null) {
-            heard.add(change);
+        if (buffered != null) {
+            buffered.add(change);
         } else if (!change.paths.isEmpty()) {
             Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
             change.number = ++lastNumber;
@@ -189,16 +189,16 @@ final class PendingChanges {
             group.newest.add(change);
             change.paths.keySet().forEach(path -> group.changed.put(path, change.number));
             groups.put(change, group);
-            toLookAt.add(group);
+            toCheck.add(group);
         }
     }
 
     /** Forgets all changes, because the manifest was replaced. Every path counts as changing until {@link #compared} is called. */
     synchronized void compare() {
         groups.map.clear();
-        toLookAt.clear();
-        resting.clear();
-        heard = new State();
+        toCheck.clear();
+        suspended.clear();
+        buffered = new State();
         missed = null;
         comparisons++;
     }
@@ -211,11 +211,11 @@ final class PendingChanges {
      * @param difference becomes one change, together with the changes that arrived meanwhile; null if files may appear one by one
      */
     synchronized void compared(long comparison, @Nullable State difference) {
-        if (comparison != comparisons || heard == null) {
+        if (comparison != comparisons || buffered == null) {
             return;
         }
-        State later = heard;
-        heard = null;
+        State later = buffered;
+        buffered = null;
         if (difference != null) {
             changed(difference.add(later));
             missed = difference.paths.isEmpty() ? null : difference;
@@ -224,7 +224,7 @@ final class PendingChanges {
 
     /** Returns true between {@link #compare} and {@link #compared}. */
     synchronized boolean isComparing() {
-        return heard != null;
+        return buffered != null;
     }
 
     /** The number of the current or last comparison. */
@@ -238,22 +238,22 @@ final class PendingChanges {
         ChangeGroup oldest = Collections.min(connected, byAge);
         ChangeGroup leading = Collections.min(
                 connected,
-                Comparator.<ChangeGroup, Boolean>comparing(resting::contains).thenComparing(byAge));
+                Comparator.<ChangeGroup, Boolean>comparing(suspended::contains).thenComparing(byAge));
         ChangeGroup largest = Collections.max(connected, Comparator.comparingInt(group -> group.newest.paths.size()));
         for (ChangeGroup other : connected) {
             if (other != largest) {
                 largest.newest.add(other.newest);
                 largest.changed.putAll(other.changed);
                 groups.put(other.newest, largest);
-                toLookAt.remove(other);
+                toCheck.remove(other);
             }
         }
         largest.opened = oldest.opened;
         largest.begun = leading.begun;
-        boolean rests = resting.contains(leading);
-        resting.removeAll(connected);
-        if (rests) {
-            resting.add(largest);
+        boolean isSuspended = suspended.contains(leading);
+        suspended.removeAll(connected);
+        if (isSuspended) {
+            suspended.add(largest);
         }
         return largest;
     }
@@ -262,19 +262,19 @@ final class PendingChanges {
     synchronized boolean arrived(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
         if (group != null) {
-            toLookAt.add(group);
+            toCheck.add(group);
         }
         return group != null;
     }
 
     /**
-     * The next paths to change in one step; null if no change has all its files here. Call {@link #finished} or {@link #refused} before
+     * The next paths to change in one step; null if no change has all its files here. Call {@link #finished} or {@link #failed} before
      * asking again.
      */
     synchronized @Nullable State next() {
-        for (Iterator<ChangeGroup> each = toLookAt.iterator(); each.hasNext(); each.remove()) {
+        for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
             ChangeGroup group = each.next();
-            if (!resting.contains(group) && (isWhole(group.begun) || overtake(group))) {
+            if (!suspended.contains(group) && (isComplete(group.begun) || overtake(group))) {
                 return group.begun;
             }
         }
@@ -283,15 +283,15 @@ final class PendingChanges {
 
     /** Begins the newest state instead of the begun one, if all its files are here. */
     private boolean overtake(ChangeGroup group) {
-        boolean isWhole = isWhole(group.newest);
-        if (isWhole) {
+        boolean isComplete = isComplete(group.newest);
+        if (isComplete) {
             group.begun = new State().add(group.newest);
         }
-        return isWhole;
+        return isComplete;
     }
 
     /** Returns true if all files of the state are here. A file that was found is not checked again, because the apply thread may wait for this lock. */
-    private boolean isWhole(State state) {
+    private boolean isComplete(State state) {
         for (Iterator<FilePath> each = state.missing.iterator(); each.hasNext(); each.remove()) {
             Optional<FileEntry> file = state.file(each.next());
             if (file.isPresent() && !isHere.test(file.get())) {
@@ -322,9 +322,9 @@ final class PendingChanges {
         }
         group.begun = new State().add(group.newest);
         if (group.newest.paths.isEmpty()) {
-            toLookAt.remove(group);
+            toCheck.remove(group);
         } else {
-            toLookAt.add(group);
+            toCheck.add(group);
         }
         return group.begun.files().stream().filter(file -> !isHere.test(file)).toList();
     }
@@ -338,18 +338,18 @@ final class PendingChanges {
     }
 
     /** The disk has refused this step. Its group rests, but takes up later changes. */
-    synchronized void refused(State step) {
+    synchronized void failed(State step) {
         ChangeGroup group = groupOf(step);
         if (group != null && group.begun == step) {
-            resting.add(group);
+            suspended.add(group);
         }
     }
 
     /** Lets the resting groups try again, with their newest state if its files are here. A later change may have removed the obstacle. */
     synchronized void retry() {
-        resting.forEach(this::overtake);
-        toLookAt.addAll(resting);
-        resting.clear();
+        suspended.forEach(this::overtake);
+        toCheck.addAll(suspended);
+        suspended.clear();
     }
 
     /** The group of a state that may be unfinished. */
@@ -367,7 +367,7 @@ final class PendingChanges {
 
     /** Returns true if an unfinished change has this path, or a path above or below it. */
     synchronized boolean has(FilePath path) {
-        return heard != null || !groups.touching(List.of(path)).isEmpty();
+        return buffered != null || !groups.touching(List.of(path)).isEmpty();
     }
 
     /** Returns true if the begun or the newest state of the group gives this file to its path. */
@@ -399,8 +399,8 @@ final class PendingChanges {
             return null;
         }
         group.newest.paths.keySet().forEach(groups.map::remove);
-        toLookAt.remove(group);
-        resting.remove(group);
+        toCheck.remove(group);
+        suspended.remove(group);
         forgetMissed(group.newest);
         return group.newest;
     }

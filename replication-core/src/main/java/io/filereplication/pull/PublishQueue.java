@@ -85,7 +85,7 @@ final class PublishQueue {
         }
         PendingChanges.State change = changes.next();
         if (change != null && !publish(change)) {
-            changes.refused(change);
+            changes.failed(change);
             retrySoon();
         }
         List<Pull> pulls = publishable.take();
@@ -147,7 +147,7 @@ final class PublishQueue {
             }
             case SUPERSEDED -> {
                 if (queue.supersede(pull, "superseded or deleted before it was published")) {
-                    reconciler.lookAgain(entry.path(), null);
+                    reconciler.recheck(entry.path(), null);
                 }
             }
             case POSTPONED -> queue.retrySoon(pull, "the manifest is being loaded or changed");

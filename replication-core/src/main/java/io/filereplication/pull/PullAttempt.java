@@ -42,7 +42,7 @@ final class PullAttempt {
     /** The result of an attempt. */
     enum Verdict {
         /** The partial file has all bytes, and they are verified. */
-        WHOLE,
+        COMPLETE,
         /** The version is already here. */
         HERE,
         /** The manifest no longer has this version. */
@@ -80,7 +80,7 @@ final class PullAttempt {
     /** The peers to ask, in order. */
     private final List<NodeId> peers;
     /** Why each asked peer did not send the file. */
-    private final Map<NodeId, FetchException.Kind> refusals = new LinkedHashMap<>();
+    private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
     private int peerIndex;
     private @Nullable PartialFile partial;
@@ -114,7 +114,7 @@ final class PullAttempt {
             return;
         }
         try {
-            LocalFiles.Presence presence = context.files().look(entry);
+            LocalFiles.Presence presence = context.files().lookUp(entry);
             if (presence == LocalFiles.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
             } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.skipsPath) {
@@ -135,7 +135,7 @@ final class PullAttempt {
             if (known == null) {
                 resume();
             } else {
-                endWhole(known);
+                endComplete(known);
             }
         } catch (StorageException e) {
             diskFailed(e);
@@ -156,9 +156,9 @@ final class PullAttempt {
         if (hasEnded() || useful < size) {
             return;
         }
-        if (isWhole()) {
+        if (isComplete()) {
             context.counters().resumed(size);
-            endWhole(hasher().digests());
+            endComplete(hasher().digests());
         } else {
             startFromZero(); // the file has its full size but the wrong content, so no prefix can be trusted
         }
@@ -185,7 +185,7 @@ final class PullAttempt {
         context.counters().time(begun, (timings, took) -> timings.verified(length, took));
     }
 
-    private boolean isWhole() {
+    private boolean isComplete() {
         return hasher().position() == entry.sizeBytes()
                 && hasher().digestSoFar().equals(entry.sha256());
     }
@@ -225,9 +225,9 @@ final class PullAttempt {
      *
      * @param open the attempts at one large file or at several small ones
      */
-    static void askNextPeer(Context context, Deque<PullAttempt> open) throws InterruptedException {
+    static void fetchFromNextPeer(Context context, Deque<PullAttempt> open) throws InterruptedException {
         NodeId peer = open.getFirst().peer();
-        List<PullAttempt> asking = new ArrayList<>();
+        List<PullAttempt> batch = new ArrayList<>();
         for (PullAttempt attempt : open) {
             if (!Objects.equals(peer, attempt.peer())) {
                 continue;
@@ -236,12 +236,12 @@ final class PullAttempt {
                 attempt.endWithoutPeers();
             } else if (attempt.pull.cancelled) {
                 attempt.end(Verdict.STOPPED, "cancelled before the request");
-            } else if (asking.size() < Fetcher.MAX_BATCH) {
-                asking.add(attempt);
+            } else if (batch.size() < Fetcher.MAX_BATCH) {
+                batch.add(attempt);
             }
         }
-        if (peer != null && !asking.isEmpty()) {
-            fetch(context, peer, asking);
+        if (peer != null && !batch.isEmpty()) {
+            fetch(context, peer, batch);
         }
     }
 
@@ -258,11 +258,11 @@ final class PullAttempt {
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
         context.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
         for (int i = 0; i < attempts.size(); i++) {
-            attempts.get(i).answered(peer, offsets[i], outcomes.get(i));
+            attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
         }
     }
 
-    private void answered(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
+    private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
         if (outcome.receivedBytes() > 0) {
             pull.fromPeer = true;
             context.counters().resumed(offset);
@@ -278,19 +278,19 @@ final class PullAttempt {
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.STOPPED, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> mismatch(peer, String.valueOf(why.getMessage()));
-                default -> refused(peer, why.kind());
+                default -> peerFailed(peer, why.kind());
             }
-        } else if (isWhole()) {
+        } else if (isComplete()) {
             context.counters().fileFrom(peer);
-            endWhole(hasher().digests());
+            endComplete(hasher().digests());
         } else {
             mismatch(peer, "the checksum of the whole file is wrong");
         }
     }
 
-    private void refused(NodeId peer, FetchException.Kind kind) {
+    private void peerFailed(NodeId peer, FetchException.Kind kind) {
         context.counters().failureOf(peer, kind);
-        boolean isRepeated = refusals.put(peer, kind) == kind;
+        boolean isRepeated = peerFailures.put(peer, kind) == kind;
         if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
             // A peer may refuse to continue, but has no reason to refuse a start from zero.
             startFromZero();
@@ -319,13 +319,13 @@ final class PullAttempt {
     // The end.
 
     private void endWithoutPeers() {
-        String answers = refusals.entrySet().stream()
-                .map(refusal -> refusal.getKey() + ": " + refusal.getValue().documentedName())
+        String summary = peerFailures.entrySet().stream()
+                .map(failure -> failure.getKey() + ": " + failure.getValue().documentedName())
                 .collect(Collectors.joining(", "));
-        if (refusals.containsValue(FetchException.Kind.BUSY)) {
-            end(Verdict.RETRY_SOON, "peers were busy or behind (" + answers + ")");
+        if (peerFailures.containsValue(FetchException.Kind.BUSY)) {
+            end(Verdict.RETRY_SOON, "peers were busy or behind (" + summary + ")");
         } else if (!peers.isEmpty()) {
-            end(Verdict.RETRY, "no peer sent the file (" + answers + ")");
+            end(Verdict.RETRY, "no peer sent the file (" + summary + ")");
         } else {
             context.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
             end(
@@ -334,9 +334,9 @@ final class PullAttempt {
         }
     }
 
-    private void endWhole(PrefixDigests all) {
+    private void endComplete(PrefixDigests all) {
         digests = all;
-        end(Verdict.WHOLE, "whole");
+        end(Verdict.COMPLETE, "whole");
     }
 
     void end(Verdict how, String why) {
@@ -356,7 +356,7 @@ final class PullAttempt {
         return reason;
     }
 
-    /** The file, if the verdict is {@link Verdict#WHOLE}. */
+    /** The file, if the verdict is {@link Verdict#COMPLETE}. */
     LocalFiles.Whole whole() {
         return new LocalFiles.Whole(partial(), Objects.requireNonNull(digests, "not verified"));
     }

@@ -50,7 +50,7 @@ final class PullQueue {
     }
 
     /** A worker takes at least this many small files. With fewer, sharing them among the workers costs more than it gains. */
-    private static final int LEAST_TAKEN = 16;
+    private static final int MIN_BATCH = 16;
 
     private static final Comparator<Pull> OLDEST_FIRST = Comparator.comparing(pull -> pull.entry.contentLsn());
 
@@ -281,7 +281,7 @@ final class PullQueue {
     /** The number of small files for one worker. A fair share leaves work for the other workers. */
     private int share(int queued) {
         int fair = (queued + config.workers() - 1) / config.workers();
-        return Math.min(Fetcher.MAX_BATCH, Math.max(LEAST_TAKEN, fair));
+        return Math.min(Fetcher.MAX_BATCH, Math.max(MIN_BATCH, fair));
     }
 
     /** A worker has passed on all pulls that it took. */

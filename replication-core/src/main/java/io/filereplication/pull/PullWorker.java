@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
     /** If a file finds no disk space more often than this, the other files of its change no longer wait for it. */
-    private static final int MAX_WITHOUT_ROOM = 3;
+    private static final int MAX_WITHOUT_SPACE = 3;
 
     private static final long AS_FAST_AS_THE_DISK = 0;
 
@@ -156,21 +156,21 @@ final class PullWorker {
             }
             concludeEnded(open, whole);
             while (!open.isEmpty()) {
-                PullAttempt.askNextPeer(attemptContext, open);
+                PullAttempt.fetchFromNextPeer(attemptContext, open);
                 concludeEnded(open, whole);
                 keep(whole);
             }
         } catch (RuntimeException e) {
             log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
-            breakOff(open, Verdict.RETRY, "an unexpected failure");
+            abort(open, Verdict.RETRY, "an unexpected failure");
         } finally {
-            breakOff(open, Verdict.STOPPED, "interrupted");
+            abort(open, Verdict.STOPPED, "interrupted");
             concludeEnded(open, whole);
             keep(whole);
         }
     }
 
-    private static void breakOff(Deque<PullAttempt> open, Verdict verdict, String reason) {
+    private static void abort(Deque<PullAttempt> open, Verdict verdict, String reason) {
         for (PullAttempt attempt : open) {
             if (!attempt.hasEnded()) {
                 attempt.end(verdict, reason);
@@ -199,7 +199,7 @@ final class PullWorker {
             queue.setUnavailable(pull, !pull.unavailable);
         }
         switch (attempt.verdict()) {
-            case WHOLE -> whole.add(attempt);
+            case COMPLETE -> whole.add(attempt);
             case HERE -> {
                 counters.add(PullNumber.SKIPPED_LOCAL);
                 queue.end(pull, attempt.reason());
@@ -207,7 +207,7 @@ final class PullWorker {
             }
             case GONE -> {
                 if (queue.supersede(pull, attempt.reason())) {
-                    reconciler.lookAgain(pull.path(), null);
+                    reconciler.recheck(pull.path(), null);
                 }
             }
             case VERIFY -> {
@@ -229,7 +229,7 @@ final class PullWorker {
             case NO_ROOM -> {
                 attempt.closePartial();
                 queue.noRoom(pull, attempt.reason());
-                if (pull.uncounted > MAX_WITHOUT_ROOM) {
+                if (pull.uncounted > MAX_WITHOUT_SPACE) {
                     publishQueue.giveUpChangeOf(pull.entry);
                 }
             }

@@ -168,7 +168,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
         @Override
         public void resumeScan() {
-            scan.roomMade();
+            scan.queueHasCapacity();
         }
 
         @Override
@@ -249,7 +249,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         puts.forEach(this::enqueue);
         if (!deletes.isEmpty()) {
             files.deregistered(deletes);
-            scan.roomMade();
+            scan.queueHasCapacity();
         }
         if (isOneStep) {
             publishQueue.wake();
@@ -301,7 +301,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         changes.compare();
         readiness.replaced();
         if (isStarted()) {
-            scan.requestAnew();
+            scan.requestRestart();
         }
     }
 
@@ -419,16 +419,16 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Fetches files that {@code asker} is about to register, and promises to hold them until the present round of the manifest is over.
+     * Fetches files that {@code requester} is about to register, and promises to hold them until the present round of the manifest is over.
      * Blocks until the small files are here. Larger files are fetched in the background, and the asker asks again. While pulling is paused,
      * the answer is always busy.
      *
      * @return an answer for each file, in order
      */
-    public List<HoldAnswer> hold(NodeId asker, List<FileToHold> files) {
+    public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
         // The present round is unknown until this process's writer session is open.
         boolean mayHold = reconciler.isOpen() && manifest.isSettled() && !queue.isStopped();
-        return mayHold ? earlyFetch.hold(asker, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
+        return mayHold ? earlyFetch.hold(requester, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
     }
 
     /** Fetches and keeps these versions until the result is closed. {@code entries} are in path order. Never blocks. */

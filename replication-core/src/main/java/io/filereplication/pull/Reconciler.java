@@ -94,13 +94,13 @@ final class Reconciler {
             wakeups.wakePublisher();
         }
         waiters.arrived(entry);
-        lookAgain(entry.path(), entry);
+        recheck(entry.path(), entry);
     }
 
     /** The file has lost its path. */
     void removed(PublishedFile file) {
         announcements.removed(file.entry());
-        lookAgain(file.path(), null);
+        recheck(file.path(), null);
     }
 
     /**
@@ -109,7 +109,7 @@ final class Reconciler {
      *
      * @param here the file that the path has now; null if it has none
      */
-    void lookAgain(FilePath path, @Nullable FileEntry here) {
+    void recheck(FilePath path, @Nullable FileEntry here) {
         FileEntry registered = manifest.get(path);
         if (registered != null && (here == null || !registered.hasContentOf(here))) {
             enqueue(registered);

@@ -161,7 +161,7 @@ final class Scrub {
     }
 
     private void scrub(FileEntry entry) throws StorageException, InterruptedException {
-        if (!isWhole(entry)) {
+        if (!isIntact(entry)) {
             boolean wanted = selection.wants(entry);
             log.failure(
                     LOG,
@@ -178,7 +178,7 @@ final class Scrub {
     }
 
     /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */
-    private boolean isWhole(FileEntry entry) throws StorageException, InterruptedException {
+    private boolean isIntact(FileEntry entry) throws StorageException, InterruptedException {
         try {
             return files.verify(entry, config.scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
         } catch (StorageException e) {

@@ -11,9 +11,9 @@ import org.jspecify.annotations.Nullable;
 final class SerialTask {
     private enum State {
         IDLE,
-        ASKED,
+        REQUESTED,
         RUNNING,
-        RUNNING_AND_ASKED
+        RUNNING_AND_REQUESTED
     }
 
     private final Scheduler scheduler;
@@ -33,7 +33,7 @@ final class SerialTask {
     void request() {
         synchronized (this) {
             boolean idle = state == State.IDLE;
-            state = idle || state == State.ASKED ? State.ASKED : State.RUNNING_AND_ASKED;
+            state = idle || state == State.REQUESTED ? State.REQUESTED : State.RUNNING_AND_REQUESTED;
             if (!idle) {
                 return;
             }
@@ -75,8 +75,8 @@ final class SerialTask {
         } finally {
             boolean again;
             synchronized (this) {
-                again = state == State.RUNNING_AND_ASKED;
-                state = again ? State.ASKED : State.IDLE;
+                again = state == State.RUNNING_AND_REQUESTED;
+                state = again ? State.REQUESTED : State.IDLE;
             }
             if (again) {
                 scheduler.executeSoon(this::run);

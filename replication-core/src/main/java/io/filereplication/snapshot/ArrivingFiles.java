@@ -54,7 +54,7 @@ final class ArrivingFiles {
         long bytes = missing.values().stream().mapToLong(Long::longValue).sum();
         for (String name : disk.list(Names.PARTIAL)) {
             boolean isMissing = NAME.matcher(name).matches() && missing.containsKey(Sha256.parse(name));
-            Seen seen = isMissing ? disk.look(Names.inPartial(name)) : null;
+            Seen seen = isMissing ? disk.stat(Names.inPartial(name)) : null;
             bytes -= seen == null ? 0 : seen.stamp().sizeBytes();
         }
         if (!mustFit && bytes > 0 && room.missing(bytes) > 0) {
@@ -137,7 +137,7 @@ final class ArrivingFiles {
         Arriving(FileEntry entry) throws StorageException {
             this.entry = entry;
             this.name = Names.inPartial(entry.sha256().hex());
-            Seen seen = disk.look(name);
+            Seen seen = disk.stat(name);
             long here = seen == null ? 0 : seen.stamp().sizeBytes();
             long usable = here > entry.sizeBytes() ? 0 : here;
             long missing = entry.sizeBytes() - usable;

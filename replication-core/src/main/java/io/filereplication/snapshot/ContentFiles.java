@@ -130,7 +130,7 @@ final class ContentFiles {
     }
 
     private void restore(String name, Sha256 sha256, String modifiedNanos) throws StorageException {
-        Seen seen = disk.look(name);
+        Seen seen = disk.stat(name);
         boolean isUnchanged = seen != null
                 && seen.isFile()
                 && String.valueOf(seen.stamp().modifiedNanos()).equals(modifiedNanos);
@@ -260,7 +260,7 @@ final class ContentFiles {
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file does not exist
      */
     Linked link(String name, Pin pin) throws StorageException {
-        Seen seen = disk.look(name);
+        Seen seen = disk.stat(name);
         if (seen == null || !seen.isFile()) {
             throw vanished(name);
         }
@@ -281,7 +281,7 @@ final class ContentFiles {
             if (e.kind() == StorageException.Kind.NO_LINKS) {
                 copy(name, link, seen.stamp());
             } else {
-                throw disk.look(name) == null ? vanished(name) : e;
+                throw disk.stat(name) == null ? vanished(name) : e;
             }
         }
         linked.link = link;
@@ -316,7 +316,7 @@ final class ContentFiles {
         }
         // A power loss must not leave a file that looks unchanged but lacks bytes.
         disk.sync(link);
-        Seen after = disk.look(link);
+        Seen after = disk.stat(link);
         if (after == null || !after.stamp().equals(hashed.stamp())) {
             throw new StorageException(
                     StorageException.Kind.CHANGED,
@@ -384,7 +384,7 @@ final class ContentFiles {
             copy(content.name(), name, content.stamp());
             return;
         }
-        Seen seen = disk.look(name);
+        Seen seen = disk.stat(name);
         if (seen == null || !seen.stamp().equals(content.stamp())) {
             lose(content);
             throw new StorageException(
@@ -403,7 +403,7 @@ final class ContentFiles {
                 space.use(buffer.flip().remaining());
                 out.write(buffer, out.length());
             }
-            Seen after = disk.look(name);
+            Seen after = disk.stat(name);
             if (in == null
                     || !in.stamp().equals(expected)
                     || after == null
@@ -531,7 +531,7 @@ final class ContentFiles {
         }
         try {
             for (Content content : all) {
-                Seen seen = disk.look(content.name());
+                Seen seen = disk.stat(content.name());
                 if (seen == null || !seen.stamp().equals(content.stamp())) {
                     lose(content);
                 }

@@ -180,7 +180,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     // Lists.
 
     private void restore() throws StorageException {
-        if (disk.look(HISTORY) != null) {
+        if (disk.stat(HISTORY) != null) {
             history = new String(read(HISTORY), StandardCharsets.UTF_8);
         }
         files.restore();
@@ -214,7 +214,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         String place = LISTS + "/" + name;
         try {
             SnapshotList list = SnapshotList.parse(read(place));
-            Seen seen = disk.look(place);
+            Seen seen = disk.stat(place);
             if (seen != null) {
                 Sha256 sha256 = Sha256.parse(parts.group(1));
                 files.restore(Content.of(sha256, place, seen.stamp()));
@@ -667,7 +667,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     private void deleteTree(String name) throws StorageException {
-        Seen seen = disk.look(name);
+        Seen seen = disk.stat(name);
         if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
             for (String file : disk.list(name)) {
                 deleteTree(name + "/" + file);

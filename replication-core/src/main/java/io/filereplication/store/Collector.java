@@ -76,14 +76,14 @@ final class Collector {
     private final Set<String> receiving = ConcurrentHashMap.newKeySet();
 
     /** The highest number of restorable files for which there is heap. */
-    private final long mostFiles;
+    private final long maxFiles;
     /** Number of bytes that may still lose their path before the next collection. */
     private final AtomicLong untilFull = new AtomicLong(Long.MAX_VALUE);
     /** Maximum size of all restorable files in bytes; 0 before the first collection. */
-    private volatile long mostBytes;
+    private volatile long maxBytes;
 
     /** Held while a thread makes room, so that others use this room and do not collect again. */
-    private final Lock makingRoom;
+    private final Lock freeingSpace;
     /** A collection for more room makes sense from this time on, in nanoseconds. */
     private volatile long exhaustedUntil;
 
@@ -107,8 +107,8 @@ final class Collector {
         this.digests = digests;
         this.host = host;
         this.log = log;
-        this.mostFiles = Math.max(1, heapBytes / KEPT_PART / HEAP_BYTES);
-        this.makingRoom = host.scheduler().newLock();
+        this.maxFiles = Math.max(1, heapBytes / KEPT_PART / HEAP_BYTES);
+        this.freeingSpace = host.scheduler().newLock();
         this.exhaustedUntil = host.scheduler().nanoTime();
     }
 
@@ -132,34 +132,34 @@ final class Collector {
     /** A switch has kept old files of these sizes. Never blocks. */
     void keptOld(LongStream sizes) {
         if (untilFull.addAndGet(-sizes.map(this::countedBytes).sum()) < 0) {
-            untilFull.set(mostBytes / KEPT_PART); // if this collection fails, a later switch starts the next
+            untilFull.set(maxBytes / KEPT_PART); // if this collection fails, a later switch starts the next
             host.scheduler().executeSoon(this::collectAgain);
         }
     }
 
     /** Small files count as more bytes than they have, so that the limit in bytes also limits their number. */
     private long countedBytes(long sizeBytes) {
-        return countedBytes(sizeBytes, mostBytes);
+        return countedBytes(sizeBytes, maxBytes);
     }
 
-    private long countedBytes(long sizeBytes, long most) {
-        return Math.max(sizeBytes, most / mostFiles);
+    private long countedBytes(long sizeBytes, long max) {
+        return Math.max(sizeBytes, max / maxFiles);
     }
 
     /** Returns true if files of these sizes can all be restored after their removal. Older restorable files give way to them. */
     boolean canKeep(LongStream sizes) throws StorageException {
-        long most = disk.space().totalBytes() / KEPT_PART;
-        long added = sizes.map(size -> countedBytes(size, most)).sum();
+        long max = disk.space().totalBytes() / KEPT_PART;
+        long added = sizes.map(size -> countedBytes(size, max)).sum();
         long present = kept.all().stream()
                 .filter(file -> journal.deleted().containsKey(file.name()))
-                .mapToLong(file -> countedBytes(file.sizeBytes(), most))
+                .mapToLong(file -> countedBytes(file.sizeBytes(), max))
                 .sum();
-        return added <= enough(most) || added + present <= most;
+        return added <= enough(max) || added + present <= max;
     }
 
-    /** When restorable files exceed {@code most} bytes, they are deleted until so many are left. So not every switch starts a collection. */
-    private static long enough(long most) {
-        return most - most / KEPT_PART;
+    /** When restorable files exceed {@code max} bytes, they are deleted until so many are left. So not every switch starts a collection. */
+    private static long enough(long max) {
+        return max - max / KEPT_PART;
     }
 
     private boolean isAllowed() {
@@ -173,8 +173,8 @@ final class Collector {
     }
 
     /** Deletes restorable files to make room for a new file. If that was in vain less than a second ago, does nothing. */
-    void makeRoom(Missing missing) throws StorageException {
-        makingRoom.lock();
+    void freeSpace(Missing missing) throws StorageException {
+        freeingSpace.lock();
         try {
             long needed = missing.bytes();
             boolean isExhausted = host.scheduler().nanoTime() - exhaustedUntil < 0;
@@ -182,7 +182,7 @@ final class Collector {
                 exhaustedUntil = host.scheduler().nanoTime() + EXHAUSTED.toNanos();
             }
         } finally {
-            makingRoom.unlock();
+            freeingSpace.unlock();
         }
     }
 
@@ -231,12 +231,12 @@ final class Collector {
     private long deleteKept(List<Kept> all, Predicate<String> isMissing, long round, long bytesNeeded)
             throws StorageException {
         Instant old = host.clock().instant().minus(RESTORABLE);
-        long most = disk.space().totalBytes() / KEPT_PART;
-        mostBytes = most;
+        long max = disk.space().totalBytes() / KEPT_PART;
+        maxBytes = max;
         List<Kept> restorable = new ArrayList<>();
         boolean waits = false;
         long bytes = 0;
-        long needed = bytesNeeded > 0 ? bytesNeeded + most / SPARE_PART : 0;
+        long needed = bytesNeeded > 0 ? bytesNeeded + max / SPARE_PART : 0;
         long freed = 0;
         for (Kept file : all) {
             if (file.isForeign() || isNeeded(file, isMissing)) {
@@ -257,8 +257,8 @@ final class Collector {
         if (obtainable < bytesNeeded) {
             needed = 0; // the new file does not fit even without all restorable files
         }
-        boolean isFull = bytes > most;
-        long enough = isFull ? enough(most) : most;
+        boolean isFull = bytes > max;
+        long enough = isFull ? enough(max) : max;
         if (isFull || freed < needed) {
             restorable.sort(Comparator.comparing(this::deletedAt));
         }
@@ -273,7 +273,7 @@ final class Collector {
                 waits |= kept.isPromised(file, round);
             }
         }
-        untilFull.set(Math.max(most - bytes, most / KEPT_PART));
+        untilFull.set(Math.max(max - bytes, max / KEPT_PART));
         if (waits) {
             endRound(round, isFull || bytesNeeded > 0 ? URGENT_ROUND : ROUND);
         }

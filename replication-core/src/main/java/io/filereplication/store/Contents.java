@@ -52,14 +52,14 @@ final class Contents {
         this.switching = parts.switching();
     }
 
-    /** See {@link LocalFiles#look}. */
-    Presence look(FileEntry entry) throws StorageException {
+    /** See {@link LocalFiles#lookUp}. */
+    Presence lookUp(FileEntry entry) throws StorageException {
         FilePath path = entry.path();
         PublishedFile known = journal.get(path);
         if (known == null && !disk.mayBeFile(path.value())) {
             return Presence.ABSENT;
         }
-        Seen seen = look(path, known);
+        Seen seen = stat(path, known);
         if (known != null && !known.isDoubted()) {
             if (known.isStill(seen)) {
                 boolean isHere = known.has(entry);
@@ -93,12 +93,12 @@ final class Contents {
         Hashed found;
         try (Disk.Reader in = open(path)) {
             if (in == null || in.stamp().sizeBytes() != entry.sizeBytes()) {
-                return look(entry);
+                return lookUp(entry);
             }
             found = hasher.hash(path.value(), in, bytesPerSecond);
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.FAILED) {
-                Seen seen = disk.look(path.value());
+                Seen seen = disk.stat(path.value());
                 if (seen != null) {
                     foreign.add(path, seen.stamp(), null);
                 }
@@ -112,9 +112,9 @@ final class Contents {
         }
         switching.lockInterruptibly();
         try {
-            Seen seen = disk.look(path.value());
+            Seen seen = disk.stat(path.value());
             if (seen == null || !seen.stamp().equals(found.stamp())) {
-                return look(entry);
+                return lookUp(entry);
             }
             return conclude(entry, found);
         } finally {
@@ -176,7 +176,7 @@ final class Contents {
      * records its new inode if the content is the same.
      */
     void recognise(@Nullable PublishedFile known) throws StorageException, InterruptedException {
-        Seen seen = known == null ? null : disk.look(known.path().value());
+        Seen seen = known == null ? null : disk.stat(known.path().value());
         if (known != null && seen != null && seen.isFile() && !known.isStill(seen)) {
             var unused = verify(known.entry(), 0);
         }
@@ -201,8 +201,8 @@ final class Contents {
 
     /** Returns the object at {@code path}, or null if a directory above it is a symbolic link or a mount point. */
     @Nullable
-    Seen look(FilePath path, @Nullable PublishedFile known) throws StorageException {
-        Seen seen = disk.look(path.value());
+    Seen stat(FilePath path, @Nullable PublishedFile known) throws StorageException {
+        Seen seen = disk.stat(path.value());
         boolean isKnown = known != null && known.isStill(seen);
         return seen == null || isKnown || isReachable(path) ? seen : null;
     }
@@ -210,7 +210,7 @@ final class Contents {
     private boolean isReachable(FilePath path) throws StorageException {
         String name = path.value();
         for (int slash = name.indexOf('/'); slash >= 0; slash = name.indexOf('/', slash + 1)) {
-            Seen seen = disk.look(name.substring(0, slash));
+            Seen seen = disk.stat(name.substring(0, slash));
             if (seen == null || seen.kind() != Disk.Kind.DIRECTORY) {
                 return false;
             }

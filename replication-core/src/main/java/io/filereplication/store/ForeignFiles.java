@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * is hashed again. Thread-safe; no I/O.
  */
 final class ForeignFiles {
-    private static final int MOST = 100_000;
+    private static final int MAX_FILES = 100_000;
 
     private record Content(FileStamp stamp, @Nullable Sha256 sha256) {}
 
@@ -27,7 +27,7 @@ final class ForeignFiles {
 
             @Override
             protected boolean removeEldestEntry(Map.Entry<FilePath, T> eldest) {
-                return size() > MOST;
+                return size() > MAX_FILES;
             }
         };
     }

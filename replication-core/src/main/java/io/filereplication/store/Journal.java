@@ -146,15 +146,15 @@ final class Journal implements AutoCloseable {
 
     private void open() throws StorageException {
         List<Long> numbers = numbers();
-        boolean whole = false;
+        boolean complete = false;
         for (long found : numbers) {
             // A crash may have left the newest journal incomplete.
             if (read(found)) {
-                whole = true;
+                complete = true;
                 break;
             }
         }
-        if (!whole && !numbers.isEmpty()) {
+        if (!complete && !numbers.isEmpty()) {
             read(numbers.get(0));
             number = numbers.get(0);
             // If the first journal was never completed, nothing was published yet.
@@ -165,7 +165,7 @@ final class Journal implements AutoCloseable {
                         "the journal is damaged: this node hashes each file before using it, and leaves unregistered files in place");
             }
         }
-        if (!whole) {
+        if (!complete) {
             renew();
             return;
         }
@@ -259,35 +259,35 @@ final class Journal implements AutoCloseable {
 
     private boolean readRecords(Disk.Reader in) throws StorageException {
         JournalRecord.Origins origins = new JournalRecord.Origins();
-        boolean whole = false;
+        boolean complete = false;
         end = HEADER_BYTES;
         ByteBuffer window = ByteBuffer.allocate(READ_BYTES).limit(0);
         while (true) {
             window = window(in, window, FRAME_BYTES);
             if (window.remaining() < FRAME_BYTES) {
-                return whole;
+                return complete;
             }
             int length = window.getInt(window.position());
             if (length <= 0 || length > MAX_RECORD_BYTES) {
-                return whole;
+                return complete;
             }
             window = window(in, window, FRAME_BYTES + length);
             if (window.remaining() < FRAME_BYTES + length) {
-                return whole;
+                return complete;
             }
             ByteBuffer payload = window.slice(window.position() + FRAME_BYTES, length);
             if (crc(payload.duplicate()) != window.getInt(window.position() + Integer.BYTES)) {
-                return whole;
+                return complete;
             }
             JournalRecord record = parse(payload, origins);
-            if (whole) {
+            if (complete) {
                 remember(record);
             }
             apply(record);
             end += FRAME_BYTES + length;
             window.position(window.position() + FRAME_BYTES + length);
             if (record.part() == Part.END_OF_BEGINNING) {
-                whole = true;
+                complete = true;
                 beginning = end;
                 renewAt = renewAt(end);
             }
@@ -340,7 +340,7 @@ final class Journal implements AutoCloseable {
     /** Syncs the directories of all paths in the records after the beginning. */
     void syncDirectories() throws StorageException {
         for (String directory : changedDirectories) {
-            Disk.Seen seen = disk.look(directory);
+            Disk.Seen seen = disk.stat(directory);
             if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
                 disk.sync(directory);
             }
@@ -490,7 +490,7 @@ final class Journal implements AutoCloseable {
         List<FilePath> taken = new ArrayList<>();
         for (FilePath path : unsettled) {
             PublishedFile file = published.get(path);
-            if (file != null && file.isStill(disk.look(path.value()))) {
+            if (file != null && file.isStill(disk.stat(path.value()))) {
                 given.add(file);
             } else {
                 taken.add(path);
@@ -515,7 +515,7 @@ final class Journal implements AutoCloseable {
         renewIfDue();
         ByteBuffer frame = frame(record);
         int length = frame.remaining();
-        makeRoom(length, record.given().isEmpty() ? 0 : RESERVE_BYTES);
+        preallocate(length, record.given().isEmpty() ? 0 : RESERVE_BYTES);
         put(frame, end);
         damaged = true;
         disk.syncBytes(nameOf(number));
@@ -559,7 +559,7 @@ final class Journal implements AutoCloseable {
                 .flip();
     }
 
-    private void makeRoom(int bytes, int reserve) throws StorageException {
+    private void preallocate(int bytes, int reserve) throws StorageException {
         long wanted = end + bytes + reserve;
         if (wanted <= allocated) {
             return;

@@ -108,7 +108,7 @@ final class KeptFiles {
     /** Loads the files that earlier processes kept. */
     void load(Map<String, DeletedFile> deleted) throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
-            Seen seen = disk.look(Names.inKept(name));
+            Seen seen = disk.stat(Names.inKept(name));
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
                 Kept file = new Kept(name);
                 file.sizeBytes = seen.stamp().sizeBytes();
@@ -147,7 +147,7 @@ final class KeptFiles {
     /** Called after a crash. Returns true if the bytes of {@code file} are still kept. They then count as verified. */
     boolean recognise(PublishedFile file) throws StorageException {
         String name = Names.of(file.entry());
-        boolean isKept = file.isStill(disk.look(Names.inKept(name))) || takeFromPartial(name, file);
+        boolean isKept = file.isStill(disk.stat(Names.inKept(name))) || takeFromPartial(name, file);
         if (isKept) {
             put(name, file.stamp(), file.path(), !file.isDoubted());
         }
@@ -156,7 +156,7 @@ final class KeptFiles {
 
     /** Earlier builds publish small files directly from {@code partial/}, and this build must finish their last switch. */
     private boolean takeFromPartial(String name, PublishedFile file) throws StorageException {
-        if (!file.isStill(disk.look(Names.inPartial(name)))) {
+        if (!file.isStill(disk.stat(Names.inPartial(name)))) {
             return false;
         }
         try {
@@ -179,7 +179,7 @@ final class KeptFiles {
     Kept add(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept file = findWhole(name);
+            Kept file = findIntact(name);
             if (file != null) {
                 disk.delete(Names.inPartial(partialName));
             } else {
@@ -206,7 +206,7 @@ final class KeptFiles {
         Lock lock = lock(name);
         try {
             Kept file = files.get(name);
-            if (file == null || (isWhole && findWhole(name) == null)) {
+            if (file == null || (isWhole && findIntact(name) == null)) {
                 linkOnce(from, name, stamp);
                 file = put(name, stamp, path, isWhole);
             }
@@ -224,7 +224,7 @@ final class KeptFiles {
         try {
             disk.link(from, target);
         } catch (StorageException e) {
-            Seen there = disk.look(target);
+            Seen there = disk.stat(target);
             if (there == null) {
                 throw e;
             }
@@ -239,19 +239,19 @@ final class KeptFiles {
     }
 
     /** Returns the kept file with this name if it is still on the disk. Operators may delete kept files to free space. */
-    private @Nullable Kept findWhole(String name) throws StorageException {
+    private @Nullable Kept findIntact(String name) throws StorageException {
         Kept file = files.get(name);
         FileStamp stamp = file == null ? null : file.stamp;
         if (file == null || stamp == null) {
             return null;
         }
-        Seen seen = disk.look(file.place());
+        Seen seen = disk.stat(file.place());
         return seen != null && seen.stamp().equals(stamp) ? file : null;
     }
 
     /** Throws if another program has replaced the file at the path since the last check. */
     private void requireSame(String from, String linked, FileStamp stamp) throws StorageException {
-        Seen seen = disk.look(linked);
+        Seen seen = disk.stat(linked);
         if (seen == null || !seen.stamp().equals(stamp)) {
             StorageException failure = new StorageException(
                     StorageException.Kind.CHANGED, "File " + from + " was replaced by another program in the meantime");
@@ -290,7 +290,7 @@ final class KeptFiles {
         try {
             disk.rename(from, to);
         } catch (StorageException e) {
-            Seen seen = disk.look(to);
+            Seen seen = disk.stat(to);
             if (seen == null || !seen.isFile() || !seen.stamp().equals(stamp)) {
                 throw e;
             }
@@ -301,7 +301,7 @@ final class KeptFiles {
     String freeName(FileStamp stamp) throws StorageException {
         String name = Names.FOREIGN + Long.toHexString(stamp.inode());
         for (int i = 2; ; i++) {
-            Seen seen = disk.look(Names.inKept(name));
+            Seen seen = disk.stat(Names.inKept(name));
             if (seen == null || seen.stamp().equals(stamp)) {
                 return name;
             }
@@ -362,7 +362,7 @@ final class KeptFiles {
     long promise(String name) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept file = findWhole(name);
+            Kept file = findIntact(name);
             if (file == null) {
                 return NEVER;
             }
@@ -376,10 +376,10 @@ final class KeptFiles {
     }
 
     /** Returns true if the disk has the file unchanged. Otherwise marks the file as doubtful. */
-    boolean isStillWhole(String name) throws StorageException {
+    boolean isStillIntact(String name) throws StorageException {
         Lock lock = lock(name);
         try {
-            boolean isWhole = findWhole(name) != null;
+            boolean isWhole = findIntact(name) != null;
             if (!isWhole) {
                 doubt(name);
             }
@@ -430,7 +430,7 @@ final class KeptFiles {
             try {
                 rename(from, file.path().value(), file.stamp());
             } catch (StorageException e) {
-                if (disk.look(from) == null) {
+                if (disk.stat(from) == null) {
                     files.remove(name); // an operator has deleted the file, so it must be fetched again
                 }
                 throw e;

@@ -35,7 +35,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<PublishedFile> page(@Nullable FilePath after, int limit);
 
     /** Checks on the disk if the path shows the entry's content. */
-    Presence look(FileEntry entry) throws StorageException;
+    Presence lookUp(FileEntry entry) throws StorageException;
 
     /** Checks on the disk if there is a file at {@code path}, with any content. */
     boolean exists(FilePath path) throws StorageException;

@@ -72,7 +72,7 @@ final class Publisher {
                 if (file.outcome == null && isHere(file.entry)) {
                     file.outcome = Outcome.of(Result.ALREADY_HERE);
                 } else {
-                    file.lookAtKeptFile();
+                    file.statKeptFile();
                     missing.add(file);
                 }
             }
@@ -127,7 +127,7 @@ final class Publisher {
     private List<Publishing> choose(List<Publishing> files) {
         Map<FilePath, Publishing> chosen = new LinkedHashMap<>();
         for (Publishing file : files) {
-            file.outcome = file.outcome == null ? refusal(file.entry) : file.outcome;
+            file.outcome = file.outcome == null ? rejection(file.entry) : file.outcome;
             if (file.outcome == null && chosen.putIfAbsent(file.entry.path(), file) != null) {
                 throw new IllegalArgumentException(
                         "Two versions of one path cannot be published together: " + file.entry);
@@ -191,7 +191,7 @@ final class Publisher {
     }
 
     /** Returns the reason why the file cannot be published now, or null. */
-    private @Nullable Outcome refusal(FileEntry entry) {
+    private @Nullable Outcome rejection(FileEntry entry) {
         if (!manifest.isSettled()) {
             return Outcome.of(Result.POSTPONED);
         }
@@ -214,7 +214,7 @@ final class Publisher {
         PublishedFile known = journal.get(entry.path());
         return known != null
                 && known.has(entry)
-                && known.isStill(disk.look(entry.path().value()));
+                && known.isStill(disk.stat(entry.path().value()));
     }
 
     /** See {@link LocalFiles#remove}. */
@@ -240,11 +240,11 @@ final class Publisher {
             boolean isSettled = manifest.isSettled();
             boolean mayRemoveAny = false;
             for (FilePath path : new LinkedHashSet<>(paths)) {
-                Removal refusal = !isSettled
+                Removal rejection = !isSettled
                         ? Removal.POSTPONED
-                        : unreadable.contains(path) ? Removal.NOTHING : refusalToRemove(path);
-                removals.put(path, refusal == null ? Removal.NOTHING : refusal);
-                if (refusal == null) {
+                        : unreadable.contains(path) ? Removal.NOTHING : reasonToKeep(path);
+                removals.put(path, rejection == null ? Removal.NOTHING : rejection);
+                if (rejection == null) {
                     names.take(path);
                     mayRemoveAny = true;
                 }
@@ -260,7 +260,7 @@ final class Publisher {
     }
 
     /** Returns null if the file at the path may be removed according to the manifest. */
-    private @Nullable Removal refusalToRemove(FilePath path) {
+    private @Nullable Removal reasonToKeep(FilePath path) {
         PublishedFile known = journal.get(path);
         if (known == null || !journal.trusts(manifest)) {
             return Removal.NOTHING;
@@ -300,8 +300,8 @@ final class Publisher {
         }
 
         /** Without this look, a switch would notice a deleted kept file only after it has changed the other paths. */
-        void lookAtKeptFile() throws StorageException {
-            if (!kept.isStillWhole(name)) {
+        void statKeptFile() throws StorageException {
+            if (!kept.isStillIntact(name)) {
                 stamp = null;
             }
         }
@@ -330,7 +330,7 @@ final class Publisher {
         /** The attributes that the path will have after the switch. A file that was registered in place has another stamp than its kept copy. */
         FileStamp shownStamp() throws StorageException {
             FileStamp placed = foreign.stampOf(entry);
-            Seen seen = placed == null ? null : disk.look(entry.path().value());
+            Seen seen = placed == null ? null : disk.stat(entry.path().value());
             return placed != null && seen != null && seen.stamp().equals(placed)
                     ? placed
                     : Objects.requireNonNull(stamp);

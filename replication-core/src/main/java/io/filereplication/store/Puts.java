@@ -41,7 +41,7 @@ final class Puts {
     private static final Logger LOG = LoggerFactory.getLogger(Puts.class);
 
     private final StoreParts parts;
-    private final int mostPuts;
+    private final int maxPuts;
     private final Disk disk;
     private final KeptFiles kept;
     private final DigestStore digests;
@@ -55,10 +55,10 @@ final class Puts {
     /** Whole files that are not durable yet, by the name that they will have in {@code kept/}. */
     private final Map<String, Written> undurable = new ConcurrentHashMap<>();
 
-    /** @param mostPuts maximum number of concurrent puts */
-    Puts(StoreParts parts, Contents contents, int mostPuts) {
+    /** @param maxPuts maximum number of concurrent puts */
+    Puts(StoreParts parts, Contents contents, int maxPuts) {
         this.parts = parts;
-        this.mostPuts = mostPuts;
+        this.maxPuts = maxPuts;
         this.disk = parts.disk();
         this.kept = parts.kept();
         this.digests = parts.digests();
@@ -71,7 +71,7 @@ final class Puts {
 
     /** See {@link LocalFiles#beginPut}. */
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
-        beginPut(mostPuts);
+        beginPut(maxPuts);
         Putting put = null;
         try {
             put = new Putting(path, sizeHint);
@@ -83,12 +83,12 @@ final class Puts {
         }
     }
 
-    private void beginPut(int most) throws StorageException {
-        if (puts.incrementAndGet() > most) {
+    private void beginPut(int max) throws StorageException {
+        if (puts.incrementAndGet() > max) {
             puts.decrementAndGet();
             throw new StorageException(
                     StorageException.Kind.BUSY,
-                    most + " puts are under way on this node, which is the limit: try again when one of them has"
+                    max + " puts are under way on this node, which is the limit: try again when one of them has"
                             + " ended");
         }
     }
@@ -325,12 +325,12 @@ final class Puts {
     /** See {@link LocalFiles#keepPlaced(List)}. */
     List<Placed> keepPlaced(List<FilePath> paths) {
         // A batch may use only half of the limit, so that other puts can still begin.
-        int most = paths.size() == 1 ? mostPuts : Math.max(1, mostPuts / 2);
+        int max = paths.size() == 1 ? maxPuts : Math.max(1, maxPuts / 2);
         List<Placing> files = paths.stream().map(Placing::new).toList();
         boolean isDone = false;
         try {
             Map<String, Boolean> reachable = new ConcurrentHashMap<>();
-            parts.host().scheduler().forEach(files, file -> file.attempt(() -> file.read(most, reachable)));
+            parts.host().scheduler().forEach(files, file -> file.attempt(() -> file.read(max, reachable)));
             Map<String, Optional<StorageException>> synced = new HashMap<>();
             files.forEach(file -> file.attempt(() -> file.keep(synced)));
             syncNames(files);
@@ -338,7 +338,7 @@ final class Puts {
             return files.stream().map(Placing::result).toList();
         } finally {
             if (!isDone) {
-                files.forEach(Placing::letGo);
+                files.forEach(Placing::release);
             }
         }
     }
@@ -390,10 +390,10 @@ final class Puts {
 
         void fail(StorageException why) {
             failure = failure == null ? why : failure;
-            letGo();
+            release();
         }
 
-        void letGo() {
+        void release() {
             if (result != null) {
                 result.close();
                 result = null;
@@ -408,8 +408,8 @@ final class Puts {
         }
 
         /** Hashes the file and makes its bytes durable. */
-        void read(int mostAtOnce, Map<String, Boolean> reachable) throws StorageException, InterruptedException {
-            beginPut(mostAtOnce);
+        void read(int maxConcurrent, Map<String, Boolean> reachable) throws StorageException, InterruptedException {
+            beginPut(maxConcurrent);
             isCounted = true;
             Hashed hashed;
             try (Disk.Reader in = contents.open(path, reachable)) {
@@ -439,7 +439,7 @@ final class Puts {
             // If a link will be made, KeptFiles.link checks that the file is unchanged. Otherwise check here.
             String name = Names.of(path, content);
             boolean isLinked = !hasFailedSync && kept.get(name) == null;
-            Seen seen = isLinked ? null : disk.look(path.value());
+            Seen seen = isLinked ? null : disk.stat(path.value());
             if (hashed.digests().sizeBytes() != hashed.stamp().sizeBytes()
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
                 throw changed();
@@ -481,7 +481,7 @@ final class Puts {
     /** See {@link LocalFiles#keepDeleted}. */
     PendingFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
         FileEntry entry = deleted.entry();
-        beginPut(mostPuts);
+        beginPut(maxPuts);
         String name = Names.of(entry);
         Kept file = kept.use(name);
         PrefixDigests content = null;

@@ -130,16 +130,16 @@ final class Receiver {
             }
             if (whole == null) {
                 // Reserve first, so that a refused file leaves no trace.
-                SpaceReservations.Reservation room = parts.reserve(missingBytes());
+                SpaceReservations.Reservation reservation = parts.reserve(missingBytes());
                 try {
                     out = parts.writeback().write(Names.inPartial(name));
                     if (out.length() > entry.sizeBytes()) {
                         out.truncate(0);
                     }
-                    reserved = room;
+                    reserved = reservation;
                 } finally {
                     if (reserved == null) {
-                        room.close();
+                        reservation.close();
                         closeFile();
                     }
                 }
@@ -149,7 +149,7 @@ final class Receiver {
 
         /** A look at a small file would take longer than to reserve too much for a moment. */
         private long missingBytes() throws StorageException {
-            Seen seen = entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? null : disk.look(Names.inPartial(name));
+            Seen seen = entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? null : disk.stat(Names.inPartial(name));
             long here = seen == null ? 0 : seen.stamp().sizeBytes();
             return here > entry.sizeBytes() ? entry.sizeBytes() : entry.sizeBytes() - here;
         }

@@ -83,7 +83,7 @@ public final class Store implements LocalFiles {
     /** Names of the files that this process has published during {@link #distrust}. Their bytes may be old, but their entries are not. */
     private final Set<String> ofNewHistory = ConcurrentHashMap.newKeySet();
 
-    private Store(StoreParts parts, int mostPuts) {
+    private Store(StoreParts parts, int maxPuts) {
         this.parts = parts;
         this.disk = parts.disk();
         this.manifest = parts.manifest();
@@ -98,23 +98,23 @@ public final class Store implements LocalFiles {
         this.contents = new Contents(parts);
         this.receiver = new Receiver(parts, contents);
         this.publisher = new Publisher(parts, contents);
-        this.puts = new Puts(parts, contents, mostPuts);
+        this.puts = new Puts(parts, contents, maxPuts);
     }
 
     /**
      * Opens the files on {@code disk} and completes the unfinished switch of the last process. Hashes no file. Takes about a
      * second for a million files. Closing the store also closes {@code disk}.
      *
-     * @param mostPuts maximum number of concurrent puts, at least 1
+     * @param maxPuts maximum number of concurrent puts, at least 1
      * @throws StorageException also if the files belong to another group or a newer build; {@code disk} then stays open
      */
-    public static Store open(Disk disk, StoreHost host, int mostPuts) throws StorageException {
-        return open(disk, host, mostPuts, Runtime.getRuntime().maxMemory());
+    public static Store open(Disk disk, StoreHost host, int maxPuts) throws StorageException {
+        return open(disk, host, maxPuts, Runtime.getRuntime().maxMemory());
     }
 
-    static Store open(Disk disk, StoreHost host, int mostPuts, long heapBytes) throws StorageException {
-        if (mostPuts < 1) {
-            throw new IllegalArgumentException("mostPuts is " + mostPuts + ", it must be at least 1");
+    static Store open(Disk disk, StoreHost host, int maxPuts, long heapBytes) throws StorageException {
+        if (maxPuts < 1) {
+            throw new IllegalArgumentException("mostPuts is " + maxPuts + ", it must be at least 1");
         }
         NodeLog log = NodeLog.of(host.self(), host.group(), host.scheduler());
         for (String directory : List.of(Names.OWN, Names.PARTIAL, Names.KEPT, Names.DIGESTS)) {
@@ -124,7 +124,7 @@ public final class Store implements LocalFiles {
         Journal journal = Journal.open(disk, host.group(), log);
         boolean opened = false;
         try {
-            Store store = new Store(StoreParts.of(disk, host, journal, log, heapBytes), mostPuts);
+            Store store = new Store(StoreParts.of(disk, host, journal, log, heapBytes), maxPuts);
             store.start();
             opened = true;
             return store;
@@ -213,13 +213,13 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public Presence look(FileEntry entry) throws StorageException {
-        return contents.look(entry);
+    public Presence lookUp(FileEntry entry) throws StorageException {
+        return contents.lookUp(entry);
     }
 
     @Override
     public boolean exists(FilePath path) throws StorageException {
-        Seen seen = disk.look(path.value());
+        Seen seen = disk.stat(path.value());
         return seen != null && seen.isFile();
     }
 
@@ -250,7 +250,7 @@ public final class Store implements LocalFiles {
             return new Opening.Opened(opened);
         }
         PublishedFile known = journal.get(path);
-        Seen seen = contents.look(path, known);
+        Seen seen = contents.stat(path, known);
         boolean isOther = known != null
                 && !known.isDoubted()
                 && known.isStill(seen)
@@ -318,7 +318,7 @@ public final class Store implements LocalFiles {
         for (String last : disk.list(above)) {
             String name = above.isEmpty() ? last : above + "/" + last;
             boolean mayMatch = prefix.startsWith(name + "/") || name.startsWith(prefix);
-            Seen seen = mayMatch && !name.equals(Names.OWN) ? disk.look(name) : null;
+            Seen seen = mayMatch && !name.equals(Names.OWN) ? disk.stat(name) : null;
             if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
                 list(name, prefix, isOtherHistory, each);
             } else if (seen != null && name.startsWith(prefix)) {
@@ -471,7 +471,7 @@ public final class Store implements LocalFiles {
             // or later.
             long before = manifest.round();
             long round = promise(file);
-            if (round < 0 && contents.look(file) == Presence.HERE) {
+            if (round < 0 && contents.lookUp(file) == Presence.HERE) {
                 round = before;
             }
             // The file may have lost its path between the two checks.
@@ -487,7 +487,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public long received(FileEntry entry) throws StorageException {
-        Seen seen = disk.look(Names.inPartial(Names.of(entry)));
+        Seen seen = disk.stat(Names.inPartial(Names.of(entry)));
         return seen == null ? 0 : seen.stamp().sizeBytes();
     }
 
@@ -586,7 +586,7 @@ public final class Store implements LocalFiles {
                         return false;
                     }
                     used.add(copy);
-                    if (!kept.isStillWhole(copy.name())) {
+                    if (!kept.isStillIntact(copy.name())) {
                         return false;
                     }
                     source = copy.place();

@@ -18,7 +18,7 @@ record StoreParts(
         KeptFiles kept,
         DigestStore digests,
         Collector collector,
-        SpaceReservations room,
+        SpaceReservations reservations,
         Writeback writeback,
         ForeignFiles foreign,
         FileHasher hasher,
@@ -55,13 +55,13 @@ record StoreParts(
     /** Reserves disk space for a file. Deletes kept files if there is not enough. */
     SpaceReservations.Reservation reserve(long bytes) throws StorageException {
         try {
-            return room.reserve(bytes);
+            return reservations.reserve(bytes);
         } catch (StorageException e) {
             if (e.kind() != StorageException.Kind.NO_ROOM) {
                 throw e;
             }
-            collector.makeRoom(() -> room.missing(bytes));
-            return room.reserve(bytes);
+            collector.freeSpace(() -> reservations.missing(bytes));
+            return reservations.reserve(bytes);
         }
     }
 }

@@ -47,8 +47,8 @@ public record StoredJournal(
     /** Discards the repairs that opening a journal writes. */
     private record DryRunDisk(Disk disk) implements Disk {
         @Override
-        public @Nullable Seen look(String name) throws StorageException {
-            return disk.look(name);
+        public @Nullable Seen stat(String name) throws StorageException {
+            return disk.stat(name);
         }
 
         @Override

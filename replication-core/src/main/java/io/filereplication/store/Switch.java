@@ -159,7 +159,7 @@ final class Switch {
         List<Old> inTheWay = new ArrayList<>();
         List<String> above = new ArrayList<>();
         if (reach(path, inTheWay)) {
-            look(file, inTheWay, above);
+            statTarget(file, inTheWay, above);
         }
         if (isNew && !file.isThere) {
             requireChangeable(path);
@@ -183,7 +183,7 @@ final class Switch {
             String directory = name.substring(0, slash);
             Boolean known = directories.get(directory);
             if (known == null) {
-                Seen seen = disk.look(directory);
+                Seen seen = disk.stat(directory);
                 if (seen != null && seen.isFile()) {
                     inTheWay.add(new Old(directory, seen, former.find(FilePath.of(directory), seen), false));
                 } else if (seen != null && seen.kind() == Disk.Kind.OTHER) {
@@ -199,10 +199,10 @@ final class Switch {
         return true;
     }
 
-    private void look(Given file, List<Old> inTheWay, List<String> above) throws StorageException {
+    private void statTarget(Given file, List<Old> inTheWay, List<String> above) throws StorageException {
         FilePath path = file.file.path();
         // On an unmounted disk, all paths look free. But the kept file is then missing too, and nothing is renamed.
-        Seen seen = disk.isFree(path.value()) ? null : disk.look(path.value());
+        Seen seen = disk.isFree(path.value()) ? null : disk.stat(path.value());
         if (seen == null) {
             return;
         }
@@ -223,7 +223,7 @@ final class Switch {
         above.add(directory);
         for (String name : disk.list(directory)) {
             String below = directory + "/" + name;
-            Seen seen = disk.look(below);
+            Seen seen = disk.stat(below);
             if (seen == null) {
                 continue;
             }
@@ -262,7 +262,7 @@ final class Switch {
     /** Finds the published files at the paths that lose theirs. */
     private void findTaken() throws StorageException {
         for (FilePath path : taken) {
-            Seen seen = disk.look(path.value());
+            Seen seen = disk.stat(path.value());
             PublishedFile ours = seen != null && seen.isFile() ? former.find(path, seen) : null;
             if (seen != null && ours != null) {
                 old.put(path.value(), new Old(path.value(), seen, ours, false));
@@ -361,7 +361,7 @@ final class Switch {
     }
 
     private void giveAgain(PublishedFile file) throws StorageException {
-        Seen seen = disk.look(file.path().value());
+        Seen seen = disk.stat(file.path().value());
         if (file.isStill(seen)) {
             return;
         }
@@ -481,7 +481,7 @@ final class Switch {
     /** Deletes the file unless another program has replaced it in the meantime. */
     private void unlink(Old file) {
         try {
-            if (file.moveTo == null && file.seen.equals(disk.look(file.name))) {
+            if (file.moveTo == null && file.seen.equals(disk.stat(file.name))) {
                 disk.delete(file.name);
             }
         } catch (StorageException e) {
@@ -515,7 +515,7 @@ final class Switch {
     private boolean deleteDirectory(String directory) {
         try {
             // The name may belong to a file by now.
-            Seen seen = disk.look(directory);
+            Seen seen = disk.stat(directory);
             boolean gone = seen != null && seen.kind() == Disk.Kind.DIRECTORY && disk.delete(directory);
             if (gone) {
                 directories.remove(directory);

@@ -35,9 +35,9 @@ public class CountingDisk implements Disk {
     }
 
     @Override
-    public @Nullable Seen look(String name) throws StorageException {
+    public @Nullable Seen stat(String name) throws StorageException {
         counted("look");
-        return disk.look(name);
+        return disk.stat(name);
     }
 
     @Override

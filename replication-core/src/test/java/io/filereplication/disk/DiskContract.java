@@ -46,7 +46,7 @@ abstract class DiskContract {
                 out.truncate(4);
                 out.write(ByteBuffer.wrap(bytes("!")), out.length());
                 assertThat(out.sync())
-                        .isEqualTo(Objects.requireNonNull(disk.look("a")).stamp());
+                        .isEqualTo(Objects.requireNonNull(disk.stat("a")).stamp());
             }
             assertThat(read(disk, "a")).isEqualTo("hell!");
             assertThat(disk.read("none")).isNull();
@@ -59,11 +59,11 @@ abstract class DiskContract {
         try (Disk disk = disk()) {
             write(disk, "a", "one");
             write(disk, "b", "two");
-            Disk.Seen seen = Objects.requireNonNull(disk.look("b"));
+            Disk.Seen seen = Objects.requireNonNull(disk.stat("b"));
             try (Disk.Reader in = Objects.requireNonNull(disk.read("a"))) {
                 disk.rename("b", "a");
-                assertThat(disk.look("a")).isEqualTo(seen);
-                assertThat(disk.look("b")).isNull();
+                assertThat(disk.stat("a")).isEqualTo(seen);
+                assertThat(disk.stat("b")).isNull();
                 ByteBuffer buffer = ByteBuffer.allocate(3);
                 in.read(buffer, 0);
                 assertThat(buffer.array()).isEqualTo(bytes("one"));
@@ -78,10 +78,10 @@ abstract class DiskContract {
             write(disk, "a", "one");
             assertThat(disk.hasSecondName("a")).isFalse();
             disk.link("a", "b");
-            assertThat(disk.look("a")).isEqualTo(disk.look("b"));
+            assertThat(disk.stat("a")).isEqualTo(disk.stat("b"));
             assertThat(disk.hasSecondName("a")).isTrue();
             disk.rename("a", "b");
-            assertThat(disk.look("a"))
+            assertThat(disk.stat("a"))
                     .as("rename between two names of one file has no effect")
                     .isNotNull();
             assertThatThrownBy(() -> disk.link("a", "b")).isInstanceOf(StorageException.class);
@@ -99,8 +99,8 @@ abstract class DiskContract {
             write(disk, "d/e/a", "one");
             disk.sync("d/e");
             disk.sync("");
-            assertThat(Objects.requireNonNull(disk.look("d")).kind()).isEqualTo(Disk.Kind.DIRECTORY);
-            assertThat(disk.look("d/e/a/below")).isNull();
+            assertThat(Objects.requireNonNull(disk.stat("d")).kind()).isEqualTo(Disk.Kind.DIRECTORY);
+            assertThat(disk.stat("d/e/a/below")).isNull();
             assertThat(disk.delete("d/e")).isFalse();
             assertThat(disk.delete("d/e/a")).isTrue();
             assertThat(disk.delete("d/e")).isTrue();
@@ -118,12 +118,12 @@ abstract class DiskContract {
     void aChangeShows() throws Exception {
         try (Disk disk = disk()) {
             write(disk, "a", "one");
-            Disk.Seen before = Objects.requireNonNull(disk.look("a"));
+            Disk.Seen before = Objects.requireNonNull(disk.stat("a"));
             Disk.Seen after = before;
             // The clock of a file system can stand still for some milliseconds.
             for (int i = 0; i < MAX_WRITES && after.equals(before); i++) {
                 write(disk, "a", "two");
-                after = Objects.requireNonNull(disk.look("a"));
+                after = Objects.requireNonNull(disk.stat("a"));
             }
             assertThat(after).isNotEqualTo(before);
         }
@@ -136,7 +136,7 @@ abstract class DiskContract {
         write(disk, "a", "one");
         disk.close();
         disk.close();
-        assertThatThrownBy(() -> disk.look("a")).isInstanceOf(StorageException.class);
+        assertThatThrownBy(() -> disk.stat("a")).isInstanceOf(StorageException.class);
         assertThatThrownBy(() -> disk.write("a")).isInstanceOf(StorageException.class);
         assertThatThrownBy(() -> disk.delete("a")).isInstanceOf(StorageException.class);
     }

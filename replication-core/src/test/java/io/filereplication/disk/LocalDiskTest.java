@@ -233,7 +233,7 @@ final class LocalDiskTest extends DiskContract {
             Files.move(root(), temporary.resolve("unmounted"));
             Files.createDirectories(root().resolve(Names.PARTIAL));
 
-            assertThatThrownBy(() -> store.look(entry)).hasMessageContaining("was the disk unmounted?");
+            assertThatThrownBy(() -> store.lookUp(entry)).hasMessageContaining("was the disk unmounted?");
             assertThatThrownBy(() -> store.beginPut(entry.path(), 0)).isInstanceOf(StorageException.class);
             assertThat(root().resolve(Names.PARTIAL)).isEmptyDirectory();
             Files.delete(root().resolve(Names.PARTIAL));

@@ -667,7 +667,7 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized @Nullable Seen look(String name) throws StorageException {
+    public synchronized @Nullable Seen stat(String name) throws StorageException {
         question("look " + name);
         Node node = names.get(name);
         return node == null ? null : new Seen(node.isDirectory ? Kind.DIRECTORY : Kind.FILE, node.stamp());

@@ -20,7 +20,7 @@ final class MemoryDiskTest extends DiskContract {
     void aPowerLossTakesWhateverWasNotSynced() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         write(disk, "a", "one");
-        assertThat(disk.now().losePower().look("a")).as("the name").isNull();
+        assertThat(disk.now().losePower().stat("a")).as("the name").isNull();
         disk.sync("");
         try (Disk.Writer out = disk.write("a")) {
             out.write(ByteBuffer.wrap(StoreFixture.bytes("two")), 0);
@@ -29,9 +29,9 @@ final class MemoryDiskTest extends DiskContract {
         disk.rename("a", "b");
         assertThat(read(disk.now().losePower(), "a")).isEqualTo("one");
         disk.sync("");
-        assertThat(disk.now().losePower().look("a")).isNull();
-        assertThat(disk.kill().look("b")).isNotNull();
-        assertThatThrownBy(() -> disk.look("b")).isInstanceOf(SimulatedCrash.class);
+        assertThat(disk.now().losePower().stat("a")).isNull();
+        assertThat(disk.kill().stat("b")).isNotNull();
+        assertThatThrownBy(() -> disk.stat("b")).isInstanceOf(SimulatedCrash.class);
     }
 
     /** Lesson 42: after a failed fsync the bytes can be read and the next fsync succeeds, but the disk contains zeros. */

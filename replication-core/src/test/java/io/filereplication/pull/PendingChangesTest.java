@@ -118,7 +118,7 @@ class PendingChangesTest {
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.changed(refused);
         assertThat(changes.next()).isSameAs(refused);
-        changes.refused(refused);
+        changes.failed(refused);
         State other = new State().put(file("b", "2", 2)).put(file("c", "2", 2));
         changes.changed(other);
         assertThat(changes.next()).isSameAs(other);
@@ -142,7 +142,7 @@ class PendingChangesTest {
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         here.addAll(refused.files());
         changes.changed(refused);
-        changes.refused(changes.next());
+        changes.failed(changes.next());
         State slow = new State().put(file("b", "2", 2)).put(file("c", "2", 2));
         changes.changed(slow);
         changes.changed(new State().delete(FilePath.of("a")).delete(FilePath.of("b")));
@@ -160,7 +160,7 @@ class PendingChangesTest {
         changes.compare();
         State missed = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.compared(changes.comparison(), missed);
-        changes.refused(changes.next());
+        changes.failed(changes.next());
         State other = new State().put(file("b", "2", 2)).put(file("c", "2", 2));
         changes.changed(other);
         changes.changed(new State().delete(FilePath.of("a")).delete(FilePath.of("b")));

@@ -330,7 +330,7 @@ class PullerLivenessLessonsTest {
         node.fetcher.has(A, CONTENT);
         node.started();
         node.files.hook = call -> {
-            if (call.equals("look") && node.candidates.isEmpty()) {
+            if (call.equals("lookUp") && node.candidates.isEmpty()) {
                 node.candidates.add(A);
                 node.puller.topologyChanged();
                 node.run();

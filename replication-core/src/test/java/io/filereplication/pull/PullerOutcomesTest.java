@@ -144,7 +144,7 @@ class PullerOutcomesTest {
     @Test
     void anErrorOfTheStorageIsCountedAndTriedAgain() {
         for (String step :
-                List.of("look", "receive", "write .filereplication/partial", "write .filereplication/journal")) {
+                List.of("lookUp", "receive", "write .filereplication/partial", "write .filereplication/journal")) {
             try (OneNode one = new OneNode()) {
                 one.started();
                 one.fetcher.has(A, CONTENT);
@@ -170,7 +170,7 @@ class PullerOutcomesTest {
 
     @Test
     void aFailureThatNobodyExpectedLosesNoPull() {
-        for (String step : List.of("look", "receive", "publish")) {
+        for (String step : List.of("lookUp", "receive", "publish")) {
             OneNode one = new OneNode();
             try {
                 one.started();

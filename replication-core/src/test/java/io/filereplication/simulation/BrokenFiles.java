@@ -124,9 +124,9 @@ final class BrokenFiles {
     static Variant withoutPeersItIsHere() {
         return files((files, node) -> new ForwardingFiles(files) {
             @Override
-            public Presence look(FileEntry entry) throws StorageException {
+            public Presence lookUp(FileEntry entry) throws StorageException {
                 Life life = node.life();
-                return life != null && !life.knowsMembers() ? Presence.HERE : super.look(entry);
+                return life != null && !life.knowsMembers() ? Presence.HERE : super.lookUp(entry);
             }
         });
     }
@@ -163,9 +163,9 @@ final class BrokenFiles {
     static Variant sizeIsEnough() {
         return files((files, node) -> new ForwardingFiles(files) {
             @Override
-            public Presence look(FileEntry entry) throws StorageException {
+            public Presence lookUp(FileEntry entry) throws StorageException {
                 byte[] there = node.disk().bytes(entry.path().value());
-                return there != null && there.length == entry.sizeBytes() ? Presence.HERE : super.look(entry);
+                return there != null && there.length == entry.sizeBytes() ? Presence.HERE : super.lookUp(entry);
             }
         });
     }
@@ -181,8 +181,8 @@ final class BrokenFiles {
             }
 
             @Override
-            public Presence look(FileEntry entry) throws StorageException {
-                return wroteIt(entry) ? Presence.HERE : super.look(entry);
+            public Presence lookUp(FileEntry entry) throws StorageException {
+                return wroteIt(entry) ? Presence.HERE : super.lookUp(entry);
             }
 
             @Override

@@ -121,8 +121,8 @@ final class BrokenOperations {
                     }
 
                     @Override
-                    public Presence look(FileEntry entry) throws StorageException {
-                        return node.inPlace().contains(entry.sha256()) ? Presence.ABSENT : super.look(entry);
+                    public Presence lookUp(FileEntry entry) throws StorageException {
+                        return node.inPlace().contains(entry.sha256()) ? Presence.ABSENT : super.lookUp(entry);
                     }
                 };
             }

@@ -40,8 +40,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public Presence look(FileEntry entry) throws StorageException {
-        return files.look(entry);
+    public Presence lookUp(FileEntry entry) throws StorageException {
+        return files.lookUp(entry);
     }
 
     @Override

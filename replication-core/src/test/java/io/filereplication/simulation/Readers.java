@@ -115,7 +115,8 @@ final class Readers {
         }
         boolean hasFailed = node.storageFaults() > reader.storageFaults;
         boolean isReady = puller.showsWholeChanges();
-        boolean isLate = !isReady && world.kernel().now() - reader.comparedAt >= PullProbe.PATIENCE.toNanos();
+        boolean isLate =
+                !isReady && world.kernel().now() - reader.comparedAt >= PullProbe.CATCH_UP_CHANGE_TIMEOUT.toNanos();
         boolean removesNothing = puller.problem().isPresent();
         if (node.wasFull() || hasFailed || isLate || removesNothing) {
             // If the disk has refused a name, the rest of that change comes later.

@@ -123,8 +123,8 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
-    public @Nullable Seen look(String name) throws StorageException {
-        return read("look", name, () -> disk.look(name));
+    public @Nullable Seen stat(String name) throws StorageException {
+        return read("look", name, () -> disk.stat(name));
     }
 
     @Override
@@ -319,7 +319,7 @@ final class SimulatedDisk implements Disk {
         @Override
         public FileStamp sync() throws StorageException {
             SimulatedDisk.this.sync(name);
-            return Objects.requireNonNull(disk.look(name), name).stamp();
+            return Objects.requireNonNull(disk.stat(name), name).stamp();
         }
 
         @Override

@@ -42,9 +42,9 @@ final class WatchedFiles extends ForwardingFiles {
     }
 
     @Override
-    public Presence look(FileEntry entry) throws StorageException {
+    public Presence lookUp(FileEntry entry) throws StorageException {
         about(entry.path());
-        return super.look(entry);
+        return super.lookUp(entry);
     }
 
     @Override

@@ -111,7 +111,7 @@ final class ReceivedFileTest {
     void finishesTheSwitchOfAnEarlierBuild() throws Exception {
         MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
 
-        assertThat(fixture.open(next).look(entry)).isEqualTo(LocalFiles.Presence.HERE);
+        assertThat(fixture.open(next).lookUp(entry)).isEqualTo(LocalFiles.Presence.HERE);
         assertThat(next.bytes("a")).isEqualTo(content);
         assertThat(next.list(Names.PARTIAL)).isEmpty();
     }
@@ -123,7 +123,7 @@ final class ReceivedFileTest {
         Store restarted = fixture.start(next);
         next.failWhen(Kind.NO_ROOM, step -> false);
 
-        assertThat(restarted.look(entry)).isEqualTo(LocalFiles.Presence.ABSENT);
+        assertThat(restarted.lookUp(entry)).isEqualTo(LocalFiles.Presence.ABSENT);
         assertThat(restarted.received(entry)).isEqualTo(content.length);
         assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
     }
@@ -188,8 +188,8 @@ final class ReceivedFileTest {
         AtomicReference<Store> removesOnce = new AtomicReference<>();
         Store store = fixture.start(new CountingDisk(disk) {
             @Override
-            public @Nullable Seen look(String name) throws StorageException {
-                Seen seen = super.look(name);
+            public @Nullable Seen stat(String name) throws StorageException {
+                Seen seen = super.stat(name);
                 Store removing = removesOnce.getAndSet(null);
                 if (removing != null) {
                     fixture.manifest.delete(entry.path(), 2);

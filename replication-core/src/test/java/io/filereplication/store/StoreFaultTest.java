@@ -105,7 +105,7 @@ final class StoreFaultTest {
                 (disk, store) -> {
                     assertThat(disk.published()).containsOnlyKeys(A);
                     assertThat(disk.bytes("d/a")).isEqualTo(TWO);
-                    assertThat(store.look(second)).isEqualTo(Presence.HERE);
+                    assertThat(store.lookUp(second)).isEqualTo(Presence.HERE);
                     assertThat(served(store, second)).isEqualTo(TWO);
                 });
     }
@@ -423,7 +423,7 @@ final class StoreFaultTest {
     }
 
     private void assertTheCopyIsPublished(MemoryDisk disk, Store store, FileEntry entry) throws Exception {
-        assertThat(store.look(entry)).isEqualTo(Presence.ABSENT);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.ABSENT);
         PartialFile copy = store.receive(entry);
         assertThat(StoreFixture.publish(store, List.of(new Whole(copy, Objects.requireNonNull(copy.digests())))))
                 .extracting(Outcome::result)

@@ -95,12 +95,12 @@ final class StoreTest {
         FileEntry entry = pull("d/a", LARGE, 1);
 
         assertThat(store.isPublished(entry)).isTrue();
-        assertThat(store.look(entry)).isEqualTo(Presence.HERE);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
         assertThat(served(store, entry)).isEqualTo(LARGE);
         restart();
         assertThat(disk.published()).containsOnlyKeys(A);
         assertThat(disk.bytes("d/a")).isEqualTo(LARGE);
-        assertThat(store.look(entry)).isEqualTo(Presence.HERE);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
         // The chunk digests get no fsync, because the store can compute them again.
         assertThat(store.open(A, entry.sha256(), entry.sizeBytes())).isInstanceOf(Opening.NotReady.class);
         assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
@@ -372,7 +372,7 @@ final class StoreTest {
         FileEntry entry = entry("d/a", ONE, 1);
         fixture.manifest.register(entry);
         disk.place(A, ONE);
-        assertThat(store.look(entry)).isEqualTo(Presence.UNKNOWN);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.UNKNOWN);
         assertThat(store.open(A, entry.sha256(), entry.sizeBytes())).isInstanceOf(Opening.NotReady.class);
         assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
         assertThat(served(store, entry)).isEqualTo(ONE);
@@ -380,7 +380,7 @@ final class StoreTest {
         disk.place(FilePath.of("b"), TWO);
         FileEntry other = entry("b", ONE, 2);
         assertThat(store.verify(other, 0)).isEqualTo(Presence.ABSENT);
-        assertThat(store.look(other)).as("remembered after hashing").isEqualTo(Presence.ABSENT);
+        assertThat(store.lookUp(other)).as("remembered after hashing").isEqualTo(Presence.ABSENT);
         assertThat(store.open(other.path(), other.sha256(), other.sizeBytes())).isInstanceOf(Opening.NotHere.class);
     }
 
@@ -389,7 +389,7 @@ final class StoreTest {
     void findsRotByHashingAndReplacesIt() throws Exception {
         FileEntry entry = pull("d/a", ONE, 1);
         disk.rot("d/a", 7);
-        assertThat(store.look(entry)).isEqualTo(Presence.HERE);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
         assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
         assertThat(store.isPublished(entry)).isFalse();
         restart();
@@ -416,9 +416,9 @@ final class StoreTest {
         FileEntry other = pull("b", TWO, 2);
         disk.remove(A);
         disk.place(other.path(), ONE);
-        assertThat(store.look(entry)).isEqualTo(Presence.ABSENT);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.ABSENT);
         assertThat(store.isPublished(entry)).isFalse();
-        assertThat(store.look(other)).isEqualTo(Presence.UNKNOWN);
+        assertThat(store.lookUp(other)).isEqualTo(Presence.UNKNOWN);
         assertThat(publish(store, entry, ONE).result()).isEqualTo(Result.PUBLISHED);
         assertThat(disk.published()).containsKey(A);
     }
@@ -432,7 +432,7 @@ final class StoreTest {
         disk.moveToAnotherDisk();
         restart();
 
-        assertThat(store.look(stays)).isEqualTo(Presence.UNKNOWN);
+        assertThat(store.lookUp(stays)).isEqualTo(Presence.UNKNOWN);
         assertThat(store.verify(stays, 0)).isEqualTo(Presence.HERE);
         fixture.manifest.delete(FilePath.of("goes"), 4);
         assertThat(remove(FilePath.of("goes")).get(0).file()).isNotNull();
@@ -615,17 +615,17 @@ final class StoreTest {
     @Test
     void publishesAFileWhereItLies() throws Exception {
         disk.place(A, LARGE);
-        long inode = disk.look("d/a").stamp().inode();
+        long inode = disk.stat("d/a").stamp().inode();
         FileEntry entry = entry("d/a", LARGE, 1, SELF);
         try (PendingFile file = store.keepPlaced(A)) {
             assertThat(file.sha256()).isEqualTo(entry.sha256());
             fixture.manifest.register(entry);
             assertThat(publish(store, entry, LARGE).result()).isEqualTo(Result.PUBLISHED);
         }
-        assertThat(disk.look("d/a").stamp().inode()).isEqualTo(inode);
+        assertThat(disk.stat("d/a").stamp().inode()).isEqualTo(inode);
         assertThat(kept()).isEmpty();
         restart();
-        assertThat(store.look(entry)).isEqualTo(Presence.HERE);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
     }
 
     /** During the registration, an older version is published at the same path, and then the path is deleted. */
@@ -776,7 +776,7 @@ final class StoreTest {
         store.collect();
 
         for (String name : foreign) {
-            assertThat(disk.look(name)).as(name).isNotNull();
+            assertThat(disk.stat(name)).as(name).isNotNull();
         }
         restart();
         assertThat(store.published(A)).isNotNull();

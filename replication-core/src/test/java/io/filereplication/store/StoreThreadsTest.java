@@ -124,7 +124,7 @@ final class StoreThreadsTest {
         Store next = fixture.start(LocalDisk.open(root));
         assertThat(published).hasSize(THREADS * (FILES - FILES / 5));
         for (FileEntry entry : published) {
-            assertThat(next.look(entry)).isEqualTo(LocalFiles.Presence.HERE);
+            assertThat(next.lookUp(entry)).isEqualTo(LocalFiles.Presence.HERE);
             assertThat(served(next, entry)).hasSize((int) entry.sizeBytes());
         }
         assertThat(next.page(null, 1_000)).hasSize(published.size());

@@ -271,7 +271,7 @@ final class SwitchCrashTest {
                         .whole()
                         .equals(file.entry().sha256())) {
                     faults.add(when + ": " + file.path() + " has a wrong file");
-                } else if (store.look(file.entry()) != LocalFiles.Presence.HERE) {
+                } else if (store.lookUp(file.entry()) != LocalFiles.Presence.HERE) {
                     faults.add(when + ": " + file.path() + " has to be hashed");
                 }
             }

@@ -134,7 +134,7 @@ final class ChangeRequest {
         try (FileChannel offered = Offer.open(offer)) {
             boolean isWhole = true;
             if (offered != null) {
-                SourceFile source = SourceFile.look(Path.of(offer.getPath()));
+                SourceFile source = SourceFile.stat(Path.of(offer.getPath()));
                 isWhole = put(put, change, new Watched(offered, conversation));
                 source.requireUnchanged(offered.position());
             }

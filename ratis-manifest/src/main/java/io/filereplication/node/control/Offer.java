@@ -26,7 +26,7 @@ public final class Offer {
     public static OfferProto of(Path source) {
         try {
             Path path = source.toRealPath();
-            String identity = SourceFile.look(path).identity();
+            String identity = SourceFile.stat(path).identity();
             if (!identity.isEmpty()) {
                 return OfferProto.newBuilder()
                         .setPath(path.toString())
