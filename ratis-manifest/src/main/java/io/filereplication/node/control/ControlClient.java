@@ -51,7 +51,8 @@ public final class ControlClient implements AutoCloseable {
         mayChange = switch (request.getCommandCase()) {
             case CHANGE, RESTORE_BACKUP -> files == 0;
             case ADD_MEMBER, REMOVE_MEMBER, ENABLE_FORMAT, REGISTER -> true;
-            default -> false;
+            // No default, so that the compiler demands a decision for each new command.
+            case GET, LIST, HOLDERS, STATUS, VERIFY, CATCH_UP, DELETED, VIEW, BACKUP, COMMAND_NOT_SET -> false;
         };
         send(request);
     }
