@@ -18,7 +18,7 @@
   </licenses>
 
   <modules>
-    <module>static-checks.xml</module>
+    <module>.mvn/static-checks.xml</module>
     <module>replication-core</module>
     <module>ratis-manifest</module>
     <module>integration-tests</module>
@@ -85,6 +85,7 @@
     <skipTests>false</skipTests>
     <skipITs>${skipTests}</skipITs>
     <skipChecks>${skipTests}</skipChecks>
+    <spotless.check.skip>${skipChecks}</spotless.check.skip>
     <testCompile.skip>false</testCompile.skip>
     <proto.directory>${project.basedir}/src/main/proto</proto.directory>
     <javadoc.doclint>all,-missing</javadoc.doclint>
@@ -509,6 +510,28 @@
                 </bannedDependencies>
               </rules>
             </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>com.diffplug.spotless</groupId>
+        <artifactId>spotless-maven-plugin</artifactId>
+        <configuration>
+          <lineEndings>UNIX</lineEndings>
+          <java>
+            <palantirJavaFormat>
+              <version>${palantir-java-format.version}</version>
+            </palantirJavaFormat>
+            <removeUnusedImports />
+          </java>
+        </configuration>
+        <executions>
+          <execution>
+            <id>format</id>
+            <phase>verify</phase>
+            <goals>
+              <goal>check</goal>
+            </goals>
           </execution>
         </executions>
       </plugin>

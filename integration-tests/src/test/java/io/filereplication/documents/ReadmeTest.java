@@ -183,7 +183,7 @@ class ReadmeTest {
     @Test
     void mavenCommandsNameTestsProfilesModulesAndBenchmarksThatExist() throws Exception {
         String poms = Documents.read("pom.xml")
-                + Documents.read("static-checks.xml")
+                + Documents.read(".mvn/static-checks.xml")
                 + Documents.read("replication-core/pom.xml")
                 + Documents.read("ratis-manifest/pom.xml")
                 + Documents.read("integration-tests/pom.xml");

@@ -6,22 +6,21 @@
     <groupId>io.filereplication</groupId>
     <artifactId>file-replication-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
-    <relativePath>pom.xml</relativePath>
+    <relativePath>../pom.xml</relativePath>
   </parent>
 
   <!-- The checks take much longer than the compiler, on one processor. This module depends on no other, so Maven runs it beside their tests
-       (see .mvn/maven.config). Its file lies here, because Spotless reads only files below a module's directory. -->
+       (see maven.config). -->
   <artifactId>static-checks</artifactId>
   <packaging>pom</packaging>
   <name>File replication: static checks</name>
-  <description>Checks the sources of all modules: format, compiler warnings, Error Prone and NullAway.</description>
+  <description>Checks the sources of all modules: compiler warnings, Error Prone and NullAway.</description>
 
   <properties>
     <exec.skip>true</exec.skip>
     <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
-    <spotless.check.skip>${skipChecks}</spotless.check.skip>
-    <proto.directory>${project.basedir}/ratis-manifest/src/main/proto</proto.directory>
+    <proto.directory>${project.basedir}/../ratis-manifest/src/main/proto</proto.directory>
 
     <!-- The compiler stops at the first class with a warning. -Dmaven.compiler.failOnWarning=false lists all warnings. -->
     <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
@@ -98,7 +97,7 @@
   </dependencies>
 
   <build>
-    <directory>${project.basedir}/target/static-checks</directory>
+    <directory>${project.basedir}/../target/static-checks</directory>
     <plugins>
       <plugin>
         <groupId>io.github.ascopes</groupId>
@@ -107,32 +106,6 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-antrun-plugin</artifactId>
-      </plugin>
-      <plugin>
-        <groupId>com.diffplug.spotless</groupId>
-        <artifactId>spotless-maven-plugin</artifactId>
-        <configuration>
-          <lineEndings>UNIX</lineEndings>
-          <java>
-            <includes>
-              <include>*/src/main/java/**/*.java</include>
-              <include>*/src/test/java/**/*.java</include>
-            </includes>
-            <palantirJavaFormat>
-              <version>${palantir-java-format.version}</version>
-            </palantirJavaFormat>
-            <removeUnusedImports />
-          </java>
-        </configuration>
-        <executions>
-          <execution>
-            <id>format</id>
-            <phase>verify</phase>
-            <goals>
-              <goal>check</goal>
-            </goals>
-          </execution>
-        </executions>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -171,9 +144,9 @@
             <configuration>
               <skipMain>${skipChecks}</skipMain>
               <compileSourceRoots>
-                <root>${project.basedir}/replication-core/src/main/java</root>
-                <root>${project.basedir}/ratis-manifest/src/main/java</root>
-                <root>${project.basedir}/integration-tests/src/main/java</root>
+                <root>${project.basedir}/../replication-core/src/main/java</root>
+                <root>${project.basedir}/../ratis-manifest/src/main/java</root>
+                <root>${project.basedir}/../integration-tests/src/main/java</root>
                 <root>${project.build.directory}/generated-sources/protobuf</root>
               </compileSourceRoots>
               <compilerArgs combine.children="append">
@@ -191,9 +164,9 @@
             <configuration>
               <skip>${skipChecks}</skip>
               <compileSourceRoots>
-                <root>${project.basedir}/replication-core/src/test/java</root>
-                <root>${project.basedir}/ratis-manifest/src/test/java</root>
-                <root>${project.basedir}/integration-tests/src/test/java</root>
+                <root>${project.basedir}/../replication-core/src/test/java</root>
+                <root>${project.basedir}/../ratis-manifest/src/test/java</root>
+                <root>${project.basedir}/../integration-tests/src/test/java</root>
               </compileSourceRoots>
               <compilerArgs combine.children="append">
                 <arg>${errorprone.flags} -Xep:NullAway:OFF</arg>
