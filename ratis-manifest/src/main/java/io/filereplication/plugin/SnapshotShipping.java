@@ -21,7 +21,8 @@ import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
-import io.filereplication.time.ThreadScheduler;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.SharedThreads;
 import io.filereplication.wire.Credentials;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -44,10 +45,11 @@ import org.jspecify.annotations.Nullable;
 
 /** Brings the snapshots of all state machines of a server to its other members. Thread-safe. */
 final class SnapshotShipping {
-    /** Threads for one group: the download, and the hashing of new snapshots. */
-    private static final int WORKERS = SnapshotDownload.WORKERS + 1;
+    /** Parallel tasks of one group: the download, and the hashing of new snapshots. */
+    private static final int MAX_WORKERS = SnapshotDownload.WORKERS + 1;
 
     private final SharedParts node;
+    private final SharedThreads threads;
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
     private final Map<RaftGroupId, Group> groups = new ConcurrentHashMap<>();
@@ -59,6 +61,7 @@ final class SnapshotShipping {
      */
     SnapshotShipping(SharedParts node, DataStreamServing serving, Consumer<RaftServer> onServer) {
         this.node = node;
+        this.threads = new SharedThreads(node.self() + "-snapshots");
         this.serving = serving;
         this.onServer = onServer;
     }
@@ -154,7 +157,7 @@ final class SnapshotShipping {
             Closer closer = new Closer(name);
             boolean whole = false;
             try {
-                ThreadScheduler scheduler = closer.add(new ThreadScheduler(name, WORKERS));
+                Scheduler scheduler = closer.add(threads.newScheduler(name, MAX_WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
                 SnapshotMembers members = new SnapshotMembers(
                         self, group, server, replicated == null ? List.of() : replicated.addresses());
