@@ -127,7 +127,7 @@ public final class SnapshotGate implements ServerInterceptor {
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
         ShippedStateMachine machine = groups.apply(id);
         long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
-        return machine == null ? new GateDecision.Install(first) : machine.answer(request);
+        return machine == null ? new GateDecision.Install(first) : machine.decide(request);
     }
 
     private static InstallSnapshotRequestProto withFirst(InstallSnapshotRequestProto request, long first) {

@@ -1,11 +1,16 @@
 /**
  * Installs the snapshots of any state machine from files that this library has fetched, instead of Ratis's stream of chunks.
  *
- * <p><b>Place in the flow:</b> {@code SnapshotGate} stands in front of Ratis and answers the leader until a snapshot is here.
- * {@code ShippedStateMachine} stands in front of the application's state machine and exchanges its files. {@code Installation} does
- * this in steps that may be interrupted.
+ * <p><b>Place in the flow:</b> {@code SnapshotGate} intercepts the leader's notifications until a snapshot is downloaded.
+ * {@code ShippedStateMachine} wraps the application's state machine, and routes the calls of the gate and of Ratis:
  *
- * <p><b>Invariant:</b> the leader hears of a snapshot only when all its files are durable here. From then on, this member never
+ * <ul>
+ *   <li>On the receiver, {@code NotificationHandler} replies to the leader and drives the download, {@code LeaderCheck} selects the
+ *       offers, {@code SnapshotInstaller} loads the snapshot, and {@code CatchUpLease} holds the senders' logs until it has caught up.
+ *   <li>On a sender, {@code SnapshotPublisher} offers each new snapshot, and {@code LogRetention} keeps leased entries from a purge.
+ * </ul>
+ *
+ * <p><b>Invariant:</b> a snapshot is reported to the leader only when all its files are durable here. From then on, this member never
  * returns to the old state.
  */
 @NullMarked

@@ -296,7 +296,7 @@ class ShippedStateMachineTest {
     }
 
     private GateDecision notification(long first) {
-        return machine.answer(InstallSnapshotRequestProto.newBuilder()
+        return machine.decide(InstallSnapshotRequestProto.newBuilder()
                 .setServerRequest(fromLeader())
                 .setLeaderTerm(leaderTerm)
                 .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()

@@ -1,0 +1,77 @@
+package io.filereplication.shipping;
+
+import java.io.IOException;
+import java.util.function.LongSupplier;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.statemachine.StateMachine;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps Ratis from purging log entries on which another member has a lease. Ratis purges up to the index that {@code takeSnapshot}
+ * returns, so this class reports an older index than that of the newest snapshot.
+ *
+ * <p>Only the thread that applies the log uses the indexes, except before that thread starts.
+ */
+final class LogRetention {
+    private final StateMachine own;
+    private final SnapshotPublisher publisher;
+    private final LongSupplier leastNeeded;
+    private final long entriesPerSnapshot;
+
+    /** The index of the state machine's last snapshot. */
+    private long taken = RaftLog.INVALID_LOG_INDEX;
+    /** The index that Ratis knows. It must never decrease. */
+    private long reported = RaftLog.INVALID_LOG_INDEX;
+    /** True if Ratis's next call of {@link #takeSnapshot} comes only because the last snapshot was not reported. */
+    private boolean isRepeatedCall;
+
+    /** The thread that applies the log; null before the first snapshot. */
+    private volatile @Nullable Thread updater;
+
+    /** {@code leastNeeded} returns the smallest index with a lease. */
+    LogRetention(StateMachine own, SnapshotPublisher publisher, LongSupplier leastNeeded, long entriesPerSnapshot) {
+        this.own = own;
+        this.publisher = publisher;
+        this.leastNeeded = leastNeeded;
+        this.entriesPerSnapshot = entriesPerSnapshot;
+    }
+
+    /** Starts again at the snapshot that the state machine has just loaded, as Ratis does. */
+    void onLoaded() {
+        taken = Indexes.snapshot(own);
+        reported = taken;
+    }
+
+    /** Takes a snapshot if one is due, and returns the index up to which Ratis may purge its log. */
+    long takeSnapshot() throws IOException {
+        updater = Thread.currentThread();
+        long index = isRepeatedCall ? taken : publisher.takeSnapshot();
+        isRepeatedCall = false;
+        publisher.offerSoon();
+        if (index < 0) {
+            return index;
+        }
+        taken = Math.max(taken, index);
+        // The entry itself stays too, because the leader names it when it sends the next one.
+        reported = Math.max(reported, Math.min(taken, leastNeeded.getAsLong() - 1));
+        return reported;
+    }
+
+    /**
+     * The last applied entry as Ratis must see it. During a lease Ratis knows only an older snapshot, and would request the next one after
+     * each entry: it would wait for the entry, list the snapshots, and log a line. Ratis decides this on the thread that applies the log,
+     * and calls this method there for nothing else. So that thread sees no new entries until a snapshot is due or the lease has ended.
+     */
+    TermIndex lastApplied() {
+        TermIndex last = own.getLastAppliedTermIndex();
+        if (last == null || Thread.currentThread() != updater) {
+            return last;
+        }
+        boolean isEarly =
+                last.getIndex() - reported >= entriesPerSnapshot && last.getIndex() - taken < entriesPerSnapshot;
+        boolean isQuiet = isEarly && leastNeeded.getAsLong() <= taken;
+        isRepeatedCall = isEarly && !isQuiet;
+        return isQuiet ? TermIndex.valueOf(last.getTerm(), reported) : last;
+    }
+}

@@ -1,0 +1,204 @@
+package io.filereplication.shipping;
+
+import io.filereplication.SnapshotId;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.atomic.LongAdder;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.StateMachineStorage;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Installs a downloaded snapshot into the application's state machine, when Ratis calls for it or when a restart finds an interrupted
+ * installation. {@link Installation} has the steps on the disk.
+ *
+ * <p>Thread-safe. The lock of this object keeps the download from changing while its files are installed.
+ */
+final class SnapshotInstaller {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotInstaller.class);
+
+    private final StateMachine own;
+    private final RaftGroupId group;
+    private final Path files;
+    private final Installation installation;
+    private final SnapshotParts parts;
+    private final CatchUpLease lease;
+    private final LongAdder installations = new LongAdder();
+
+    /** The snapshot that Ratis was told to install, until the state machine has loaded it. */
+    private volatile @Nullable SnapshotId installing;
+
+    /** {@code files} is the directory of the state machine's snapshots. */
+    SnapshotInstaller(
+            StateMachine own,
+            RaftGroupId group,
+            Path files,
+            Installation installation,
+            SnapshotParts parts,
+            CatchUpLease lease) {
+        this.own = own;
+        this.group = group;
+        this.files = files;
+        this.installation = installation;
+        this.parts = parts;
+        this.lease = lease;
+    }
+
+    /** Initializes the state machine, and finishes an installation that the last process has begun. */
+    void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) throws IOException {
+        SnapshotId begun = installation.begun();
+        if (begun != null) {
+            parts.log().info(LOG, "goes on installing snapshot {}, which was interrupted", begun);
+            installation.exchange();
+        }
+        own.initialize(server, id, storage);
+        if (begun != null) {
+            requireLoaded(begun);
+            installation.loaded();
+        }
+        requireSnapshotDirectory();
+        long loaded = Indexes.snapshot(own);
+        if (installation.deleteOldLog(loaded)) {
+            lease.begin(loaded);
+        }
+        installation.discardReplaced();
+    }
+
+    private void requireSnapshotDirectory() throws IOException {
+        StateMachineStorage storage = own.getStateMachineStorage();
+        if (storage != null
+                && storage.getSnapshotDir() != null
+                && !storage.getSnapshotDir().toPath().toAbsolutePath().equals(files.toAbsolutePath())) {
+            throw new IOException("The state machine of group " + group + " has its snapshots in "
+                    + storage.getSnapshotDir() + ", but shipSnapshots() needs them below " + files);
+        }
+    }
+
+    /** Throws if the state machine has not loaded this snapshot. The leader counts it as installed here, so an older state must not go on. */
+    private void requireLoaded(SnapshotId snapshot) throws IOException {
+        SnapshotInfo info = own.getLatestSnapshot();
+        TermIndex loaded = info == null ? null : info.getTermIndex();
+        // A state machine may write a newer snapshot while it loads this one.
+        if (loaded == null
+                || loaded.getIndex() < snapshot.index()
+                || (loaded.getIndex() == snapshot.index() && loaded.getTerm() != snapshot.term())) {
+            throw new IOException(
+                    "The state machine of group " + group + " did not load snapshot " + snapshot + " from "
+                            + files + ", its newest one is " + loaded
+                            + ". The node stops, because the group counts on this snapshot."
+                            + " The old files are in " + installation.replaced());
+        }
+    }
+
+    /** Deletes the files that installations have replaced. Blocks. */
+    void deleteDiscarded() {
+        try {
+            installation.deleteDiscarded();
+        } catch (IOException | UncheckedIOException e) {
+            parts.log().failure(LOG, "cannot delete the files that a snapshot has replaced: {}", e.toString());
+        }
+    }
+
+    /** The snapshot whose installation has begun, until the state machine has loaded it; otherwise null. */
+    @Nullable
+    SnapshotId installing() {
+        return installing;
+    }
+
+    /** The number of snapshots of other members that this process has loaded. */
+    long installations() {
+        return installations.sum();
+    }
+
+    /** Changes the download, unless its files are being installed. Another leader may send a notification meanwhile, on another thread. */
+    synchronized void ifNotInstalling(Runnable change) {
+        if (installing == null) {
+            change.run();
+        }
+    }
+
+    /**
+     * Decides durably that the downloaded snapshot will be installed. Returns null if there is none, or if the disk fails.
+     *
+     * @param configuration the leader's configuration
+     */
+    @Nullable
+    SnapshotId begin(LogEntryProto configuration) {
+        SnapshotId ready;
+        synchronized (this) {
+            ready = parts.download().ready();
+            if (ready == null) {
+                return null;
+            }
+            installing = ready;
+        }
+        try {
+            installation.begin(ready, configuration);
+            return ready;
+        } catch (IOException e) {
+            parts.log().failure(LOG, "cannot begin to install snapshot {}: {}", ready, e.toString());
+            installing = null;
+            return null;
+        }
+    }
+
+    void pause() {
+        try {
+            own.pause();
+        } catch (RuntimeException e) {
+            // Ratis 3.3.0 now waits until the next start.
+            parts.log()
+                    .error(
+                            LOG,
+                            "the state machine could not pause, so snapshot {} is installed when this node is started again",
+                            installing,
+                            e);
+            throw e;
+        }
+    }
+
+    /** Reloads the state machine, from the downloaded files if an installation has begun. Returns true in that case. */
+    boolean reinitialize() throws IOException {
+        SnapshotId snapshot = installing;
+        if (snapshot == null) {
+            own.reinitialize();
+            return false;
+        }
+        try {
+            installation.exchange();
+            own.reinitialize();
+            requireLoaded(snapshot);
+            installation.loaded();
+        } catch (IOException | RuntimeException e) {
+            parts.log()
+                    .error(
+                            LOG,
+                            "cannot install snapshot {}, and stops this group: {}. The old files stay in {}, and the next start tries the new ones again",
+                            snapshot,
+                            e.toString(),
+                            installation.replaced(),
+                            e);
+            throw e;
+        }
+        installations.increment();
+        parts.log().info(LOG, "has installed snapshot {}", snapshot);
+        parts.members().accept(List.of());
+        synchronized (this) {
+            parts.download().forget();
+            lease.begin(snapshot.index());
+            installing = null;
+        }
+        parts.scheduler().executeSoon(this::deleteDiscarded);
+        return true;
+    }
+}

@@ -1,0 +1,144 @@
+package io.filereplication.shipping;
+
+import io.filereplication.SnapshotId;
+import io.filereplication.StorageException;
+import io.filereplication.snapshot.SnapshotStore.OwnFile;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.ratis.server.storage.FileInfo;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.MD5FileUtil;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Adds each complete snapshot of the application's state machine to the store, which offers it to the other members. Thread-safe. */
+final class SnapshotPublisher {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotPublisher.class);
+
+    /** Pause after a failed attempt to offer a snapshot. */
+    private static final Duration RETRY_PAUSE = Duration.ofMinutes(1);
+
+    private final StateMachine own;
+    private final Path directory;
+    private final SnapshotParts parts;
+    private final SnapshotInstaller installer;
+    private final StoreHistory storeHistory;
+    private final AtomicBoolean isOffering = new AtomicBoolean();
+
+    /**
+     * Snapshots from this index on are being written, or have failed. They are not offered, although the state machine may name them:
+     * {@code SimpleStateMachineStorage} names any file that it finds, until it knows a snapshot.
+     */
+    private volatile long unfinished = Long.MAX_VALUE;
+
+    private volatile @Nullable Offered offered;
+    /** The last snapshot that could not be offered. Each attempt hashes its files. */
+    private volatile @Nullable SnapshotId failed;
+
+    private volatile long retryAtNanos;
+    private volatile boolean isClosed;
+
+    /** A snapshot stays in the store until the next change of the store's history. */
+    private record Offered(SnapshotId id, long historyChanges) {}
+
+    /** {@code directory} contains the state machine's snapshots. */
+    SnapshotPublisher(
+            StateMachine own,
+            Path directory,
+            SnapshotParts parts,
+            SnapshotInstaller installer,
+            StoreHistory storeHistory) {
+        this.own = own;
+        this.directory = directory;
+        this.parts = parts;
+        this.installer = installer;
+        this.storeHistory = storeHistory;
+    }
+
+    /** Lets the state machine write a snapshot, which is not offered meanwhile. Returns its index. */
+    long takeSnapshot() throws IOException {
+        unfinished = Math.min(unfinished, Indexes.applied(own));
+        long index = own.takeSnapshot();
+        unfinished = Long.MAX_VALUE;
+        return index;
+    }
+
+    /** Offers the state machine's newest snapshot in the background, unless it is offered already. */
+    void offerSoon() {
+        String history = parts.leader().ownHistory();
+        // Without a history of its own, the store may hold a download of the leader's history.
+        if (history.isEmpty() ? !parts.store().history().isEmpty() : !storeHistory.use(history)) {
+            return;
+        }
+        SnapshotInfo info = installer.installing() == null ? own.getLatestSnapshot() : null;
+        if (info == null || info.getIndex() < 0 || info.getIndex() >= unfinished) {
+            return;
+        }
+        Offered next = new Offered(new SnapshotId(info.getTerm(), info.getIndex()), storeHistory.changes());
+        boolean isDue = !next.id().equals(failed) || System.nanoTime() - retryAtNanos >= 0;
+        if (!next.equals(offered) && isDue && isOffering.compareAndSet(false, true)) {
+            if (!parts.scheduler().tryExecute(() -> offer(next, info))) {
+                isOffering.set(false);
+            }
+        }
+    }
+
+    /** Stops reporting failures, because a state machine that closes may delete its files. */
+    void close() {
+        isClosed = true;
+    }
+
+    private void offer(Offered next, SnapshotInfo info) {
+        SnapshotId id = next.id();
+        try {
+            parts.store().add(id, ownFiles(info, directory));
+            offered = next;
+        } catch (StorageException e) {
+            failed = id;
+            retryAtNanos = System.nanoTime() + RETRY_PAUSE.toNanos();
+            // The state machine may delete an old snapshot at any time. The newer one is offered soon.
+            if (Indexes.snapshot(own) == id.index() && !isClosed) {
+                parts.log().failure(LOG, "cannot offer snapshot {} to other members: {}", id, e.getMessage());
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            isOffering.set(false);
+        }
+    }
+
+    /** Ratis leaves a {@code .md5} file beside each installed file. So a state machine may need one that it writes, but does not name. */
+    private static List<OwnFile> ownFiles(SnapshotInfo info, Path directory) throws StorageException {
+        Map<String, OwnFile> files = new LinkedHashMap<>();
+        for (FileInfo file : info.getFiles()) {
+            OwnFile named = ownFile(file, directory);
+            files.put(named.name(), named);
+            Path md5 = Path.of(named.path() + MD5FileUtil.MD5_SUFFIX);
+            if (named.md5() == null && Files.isRegularFile(md5)) {
+                String name = named.name() + MD5FileUtil.MD5_SUFFIX;
+                files.putIfAbsent(name, new OwnFile(name, md5, null));
+            }
+        }
+        return List.copyOf(files.values());
+    }
+
+    private static OwnFile ownFile(FileInfo file, Path directory) throws StorageException {
+        Path path = file.getPath().toAbsolutePath().normalize();
+        Path root = directory.toAbsolutePath().normalize();
+        if (!path.startsWith(root)) {
+            throw new StorageException(path + " is not below " + root);
+        }
+        return new OwnFile(
+                root.relativize(path).toString(),
+                path,
+                file.getFileDigest() == null ? null : file.getFileDigest().toString());
+    }
+}
