@@ -34,7 +34,7 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     private final RaftServer server;
     /** The addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the leader. */
     private final List<RaftPeer> addresses;
-    /** The members that a leader has named in its question for an installation. Newer than this node's configuration, which may be empty. */
+    /** The members that a leader has named in its notification to install a snapshot. Newer than this node's configuration, which may be empty. */
     private volatile Collection<RaftPeer> named = List.of();
 
     public SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, List<RaftPeer> addresses) {
@@ -53,7 +53,7 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
         return peers().keySet();
     }
 
-    /** The nodes that can be asked for snapshots. */
+    /** The nodes from which snapshots can be requested. */
     public List<NodeId> others() {
         Map<NodeId, RaftPeer> all = peers();
         named.forEach(peer -> all.put(id(peer), peer));

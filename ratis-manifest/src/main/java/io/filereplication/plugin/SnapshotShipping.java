@@ -57,7 +57,7 @@ final class SnapshotShipping {
     /**
      * Creates an object without groups.
      *
-     * @param onServer hears of the server when it opens a group
+     * @param onServer is called when the server opens a group
      */
     SnapshotShipping(SharedParts node, DataStreamServing serving, Consumer<RaftServer> onServer) {
         this.node = node;
@@ -84,7 +84,7 @@ final class SnapshotShipping {
         return group == null ? null : group.machine;
     }
 
-    /** The interceptor that answers leaders. */
+    /** The interceptor that replies to leaders. */
     SnapshotGate gate() {
         return new SnapshotGate(this::machine, replyPause(node.properties()));
     }
@@ -116,7 +116,7 @@ final class SnapshotShipping {
         Optional<SnapshotDownload.Progress> download();
     }
 
-    /** One group, from the moment when Ratis asks for its state machine until Ratis closes this. */
+    /** One group, from the moment when Ratis requests its state machine until Ratis closes it. */
     private final class Group implements State {
         private final RaftGroupId group;
         private final @Nullable GroupParts replicated;
@@ -155,7 +155,7 @@ final class SnapshotShipping {
             String name = self + "-" + group + "-snapshots";
             GroupId id = new GroupId(group.getUuid());
             Closer closer = new Closer(name);
-            boolean whole = false;
+            boolean isOpen = false;
             try {
                 Scheduler scheduler = closer.add(threads.newScheduler(name, MAX_WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
@@ -206,12 +206,12 @@ final class SnapshotShipping {
                 }
                 // Closed first, so that no task meets a closed store.
                 closer.add(scheduler);
-                whole = true;
+                isOpen = true;
                 return new SnapshotParts(store, receiving, leader, scheduler, log, members::named, closer::close);
             } catch (StorageException e) {
                 throw new IOException("Cannot ship snapshots of group " + group + ": " + e.getMessage(), e);
             } finally {
-                if (!whole) {
+                if (!isOpen) {
                     closer.close();
                 }
             }

@@ -27,9 +27,9 @@ import org.slf4j.LoggerFactory;
  * Replaces the files of a state machine by a downloaded snapshot. These are the steps, below the group's Raft directory:
  *
  * <pre>
- *   .filereplication/downloaded/       a whole snapshot, which waits for the leader's next question
+ *   .filereplication/downloaded/       a complete snapshot, which waits for the leader's next notification
  *   current/raft-meta.conf             gets the leader's members
- *   .filereplication/installing        its term and index, written before Ratis hears of the snapshot
+ *   .filereplication/installing        its term and index, written before the snapshot is reported to Ratis
  *   sm/         moves to .filereplication/replaced/
  *   downloaded/ moves to sm/           the state machine loads it, and Ratis deletes its old log in the background
  *   installing  becomes installed
@@ -69,7 +69,7 @@ final class Installation {
         this.log = log;
     }
 
-    /** The place for a whole snapshot that waits for its installation. */
+    /** The place for a complete snapshot that waits for its installation. */
     static Path downloadedIn(Path directory) {
         return directory.resolve("downloaded");
     }

@@ -23,11 +23,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Answers a leader that asks this follower to install a snapshot, until a snapshot is here. Only then Ratis sees the question, and
+ * Replies to a leader's notifications to install a snapshot, until one is downloaded. Only then does Ratis see the notification, and
  * installs the snapshot at once. So a change of the leader during the download finds nothing in Ratis that could get stuck:
  * Ratis 3.3.0 waits forever for an installation that a former leader has begun.
  *
- * <p>Replies are sent after a short pause, because the leader asks again at once. No thread of Ratis waits meanwhile.
+ * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis waits meanwhile.
  */
 public final class SnapshotGate implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
@@ -48,7 +48,7 @@ public final class SnapshotGate implements ServerInterceptor {
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
         return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            private boolean isAnswering;
+            private boolean isReplying;
             private boolean isHalfClosed;
 
             @Override
@@ -65,24 +65,24 @@ public final class SnapshotGate implements ServerInterceptor {
                 if (decision instanceof GateDecision.Install install) {
                     super.onMessage((Q) withFirst(request, install.first()));
                 } else {
-                    answerSoon((R) reply(request, decision), decision instanceof GateDecision.Wait);
+                    sendSoon((R) reply(request, decision), decision instanceof GateDecision.Wait);
                 }
             }
 
-            private void answerSoon(R reply, boolean pauses) {
+            private void sendSoon(R reply, boolean pauses) {
                 synchronized (this) {
-                    isAnswering = true;
+                    isReplying = true;
                 }
-                Runnable answer = () -> answer(reply);
+                Runnable send = () -> send(reply);
                 if (pauses) {
                     CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS)
-                            .execute(answer);
+                            .execute(send);
                 } else {
-                    answer.run();
+                    send.run();
                 }
             }
 
-            private void answer(R reply) {
+            private void send(R reply) {
                 boolean isOver;
                 synchronized (this) {
                     try {
@@ -90,9 +90,9 @@ public final class SnapshotGate implements ServerInterceptor {
                         call.sendMessage(reply);
                         call.request(1);
                     } catch (IllegalStateException e) {
-                        LOG.debug("The leader has given up its question", e);
+                        LOG.debug("The leader has cancelled its notification", e);
                     }
-                    isAnswering = false;
+                    isReplying = false;
                     isOver = isHalfClosed;
                 }
                 if (isOver) {
@@ -104,7 +104,7 @@ public final class SnapshotGate implements ServerInterceptor {
             @Override
             public void onHalfClose() {
                 synchronized (this) {
-                    if (isAnswering) {
+                    if (isReplying) {
                         isHalfClosed = true;
                         return;
                     }
@@ -142,7 +142,7 @@ public final class SnapshotGate implements ServerInterceptor {
     }
 
     private static InstallSnapshotReplyProto reply(InstallSnapshotRequestProto request, GateDecision decision) {
-        RaftRpcRequestProto asked = request.getServerRequest();
+        RaftRpcRequestProto received = request.getServerRequest();
         InstallSnapshotReplyProto.Builder reply =
                 InstallSnapshotReplyProto.newBuilder().setTerm(request.getLeaderTerm());
         boolean goesOn = decision instanceof GateDecision.Continue;
@@ -152,10 +152,10 @@ public final class SnapshotGate implements ServerInterceptor {
             reply.setResult(InstallSnapshotResult.IN_PROGRESS).setSnapshotIndex(0);
         }
         return reply.setServerReply(RaftRpcReplyProto.newBuilder()
-                        .setRequestorId(asked.getRequestorId())
-                        .setReplyId(asked.getReplyId())
-                        .setRaftGroupId(asked.getRaftGroupId())
-                        .setCallId(asked.getCallId())
+                        .setRequestorId(received.getRequestorId())
+                        .setReplyId(received.getReplyId())
+                        .setRaftGroupId(received.getRaftGroupId())
+                        .setCallId(received.getCallId())
                         .setSuccess(goesOn))
                 .build();
     }

@@ -32,7 +32,7 @@ public record SnapshotParts(
          * Opens the parts of one group.
          *
          * @param raftDirectory the group's Raft directory
-         * @param downloaded for a whole snapshot
+         * @param downloaded for a complete snapshot
          */
         SnapshotParts open(RaftServer server, Path raftDirectory, Path downloaded) throws IOException;
     }

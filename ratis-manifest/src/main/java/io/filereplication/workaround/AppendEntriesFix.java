@@ -34,22 +34,22 @@ import org.jspecify.annotations.Nullable;
  * Works around two errors of a follower in Ratis 3.3.0.
  *
  * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again after a lost
- * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then refuses such an
+ * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then fails to write such an
  * entry, or the process ends, a committed change can be lost, and the follower never gets the entry again. The fix delays the
  * confirmation until the entries are on the disk. If that takes too long, it replaces the confirmation by a request to send
  * everything again that is not on disk. No thread of Ratis waits.
  *
  * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the log are of
  * this kind, and some heartbeats. That entry may come from an earlier leader and may never have been committed. The follower then
- * refuses the leader's entry forever, even after a restart. This happens in new groups on busy machines, if the first leader loses
+ * rejects the leader's entry forever, even after a restart. This happens in new groups on busy machines, if the first leader loses
  * its majority at once. The fix lowers the commit index in such requests to the last entry that they contain. Ratis's own
  * calculation then gives the right result: see {@code ServerImplUtils.effectiveCommitIndex}.
  */
 public final class AppendEntriesFix implements ServerInterceptor {
     /** After this time, the leader is told the truth instead. It then sends the entries again, with growing pauses. */
-    private static final Duration LONGEST_WAIT = Duration.ofSeconds(1);
+    private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(1);
 
-    /** Looks at the disk again soon, on the JDK's timer thread. A server can outlive the plugin, and needs the fix until its end. */
+    /** Polls the flush index again soon, on the JDK's timer thread. A server can outlive the plugin, and needs the fix until its end. */
     private static final Executor SOON = CompletableFuture.delayedExecutor(1, TimeUnit.MILLISECONDS, Runnable::run);
 
     private final Supplier<@Nullable RaftServer> server;
@@ -74,7 +74,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new SimpleForwardingServerCallListener<>(handler.startCall(new Answers<>(call), headers)) {
+        return new SimpleForwardingServerCallListener<>(handler.startCall(new Replies<>(call), headers)) {
             @Override
             @SuppressWarnings("unchecked") // The corrected message has the type of the original.
             public void onMessage(Q message) {
@@ -99,7 +99,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
     /**
      * If the request replaces entries of an earlier leader, gives it to Ratis here, and notes the replacement until it is on the
      * disk. Until then, Ratis's flush index still counts the old entries. Only this call has a future that ends with the
-     * replacement: an answer is lost with its connection. Ratis then gets the request again as usual, and finds all entries there.
+     * replacement: a reply is lost with its connection. Ratis then gets the request again as usual, and finds all entries there.
      */
     private void replaceEntries(AppendEntriesRequestProto request) {
         RaftServer running = server.get();
@@ -123,7 +123,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
         var unused = done.whenComplete((reply, error) -> {
             // After a failed write, the log worker of Ratis does nothing more, and its flush index stays wrong.
             Throwable cause = error == null ? null : JavaUtils.unwrapCompletionException(error);
-            boolean logFailed = cause instanceof IOException && !isRefused(cause) && log.contains(last);
+            boolean logFailed = cause instanceof IOException && !isRejected(cause) && log.contains(last);
             if (!logFailed) {
                 replacements.remove(replacement);
             }
@@ -131,10 +131,10 @@ public final class AppendEntriesFix implements ServerInterceptor {
     }
 
     /**
-     * Ratis refuses a request while another thread writes to the log. After a lost connection, a leader's old and new connection may bring
+     * Ratis rejects a request while another thread writes to the log. After a lost connection, a leader's old and new connection may bring
      * the same entries at the same time. The other thread has noted its own replacement.
      */
-    private static boolean isRefused(Throwable failure) {
+    private static boolean isRejected(Throwable failure) {
         return failure.getCause() instanceof IllegalStateException;
     }
 
@@ -166,19 +166,19 @@ public final class AppendEntriesFix implements ServerInterceptor {
         }
     }
 
-    /** Returns the answer if it is true, and null if it may become true soon. After {@code end}, returns a true answer instead. */
-    private @Nullable AppendEntriesReplyProto settled(AppendEntriesReplyProto answer, long end) {
+    /** Returns the reply if it is true, and null if it may become true soon. After {@code end}, returns a true reply instead. */
+    private @Nullable AppendEntriesReplyProto settled(AppendEntriesReplyProto reply, long end) {
         RaftServer running = server.get();
-        if (running == null || answer.getResult() != AppendResult.SUCCESS) {
-            return answer;
+        if (running == null || reply.getResult() != AppendResult.SUCCESS) {
+            return reply;
         }
-        long onDisk = lastOnDisk(running, answer.getServerReply().getRaftGroupId());
-        if (onDisk >= answer.getMatchIndex()) {
-            return answer;
+        long onDisk = lastOnDisk(running, reply.getServerReply().getRaftGroupId());
+        if (onDisk >= reply.getMatchIndex()) {
+            return reply;
         }
         return System.nanoTime() - end < 0
                 ? null
-                : answer.toBuilder()
+                : reply.toBuilder()
                         .setResult(AppendResult.INCONSISTENCY)
                         .setNextIndex(onDisk + 1)
                         .setMatchIndex(RaftLog.INVALID_LOG_INDEX)
@@ -197,21 +197,21 @@ public final class AppendEntriesFix implements ServerInterceptor {
         return log == null ? RaftLog.INVALID_LOG_INDEX : Math.min(unreplaced, log.getFlushIndex());
     }
 
-    /** Sends the answers of one stream in their order. The first one that waits for the disk delays the others, except heartbeats. */
-    private final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
+    /** Sends the replies of one stream in their order. The first one that waits for the disk delays the others, except heartbeats. */
+    private final class Replies<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private final Queue<Waiting> waiting = new ArrayDeque<>();
 
-        private record Waiting(AppendEntriesReplyProto answer, long end) {}
+        private record Waiting(AppendEntriesReplyProto reply, long end) {}
 
-        Answers(ServerCall<Q, R> call) {
+        Replies(ServerCall<Q, R> call) {
             super(call);
         }
 
         @Override
         public void sendMessage(R message) {
             synchronized (waiting) {
-                if (message instanceof AppendEntriesReplyProto answer && !answer.getIsHearbeat()) {
-                    waiting.add(new Waiting(answer, System.nanoTime() + LONGEST_WAIT.toNanos()));
+                if (message instanceof AppendEntriesReplyProto reply && !reply.getIsHearbeat()) {
+                    waiting.add(new Waiting(reply, System.nanoTime() + FLUSH_TIMEOUT.toNanos()));
                     if (waiting.size() == 1) {
                         sendSettled();
                     }
@@ -226,18 +226,18 @@ public final class AppendEntriesFix implements ServerInterceptor {
             synchronized (waiting) {
                 while (!waiting.isEmpty()) {
                     Waiting next = waiting.element();
-                    AppendEntriesReplyProto answer = settled(next.answer(), next.end());
-                    if (answer == null) {
+                    AppendEntriesReplyProto reply = settled(next.reply(), next.end());
+                    if (reply == null) {
                         SOON.execute(this::sendSettled);
                         return;
                     }
                     waiting.remove();
-                    super.sendMessage((R) answer);
+                    super.sendMessage((R) reply);
                 }
             }
         }
 
-        /** Drops the answers that wait. The leader sends entries again that were not confirmed. */
+        /** Drops the replies that wait. The leader sends entries again that were not confirmed. */
         @Override
         public void close(Status status, Metadata trailers) {
             synchronized (waiting) {

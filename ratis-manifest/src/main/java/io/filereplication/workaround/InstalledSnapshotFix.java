@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>The last entry of a snapshot is committed. If the log has another entry there, that one and all later ones were never
- * committed. The fix removes them and refuses the snapshot, which the leader then sends again. Ratis now sees a log that ends before
+ * committed. The fix removes them and rejects the snapshot, which the leader then sends again. Ratis now sees a log that ends before
  * the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot: the fix tells Ratis that this
  * entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group on this server at the next entry.
  */
@@ -62,12 +62,12 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
         return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            private boolean isRefused;
+            private boolean isRejected;
 
             @Override
             public void onMessage(Q message) {
                 if (message instanceof InstallSnapshotRequestProto request && !isReadyFor(request)) {
-                    isRefused = true;
+                    isRejected = true;
                     call.close(
                             Status.UNAVAILABLE.withDescription(
                                     "Removes log entries that were never committed: try again"),
@@ -79,7 +79,7 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
 
             @Override
             public void onHalfClose() {
-                if (!isRefused) {
+                if (!isRejected) {
                     super.onHalfClose();
                 }
             }

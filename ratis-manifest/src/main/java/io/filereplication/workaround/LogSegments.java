@@ -23,10 +23,10 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The files of a group's Raft log, before Ratis 3.3.0 opens them. If Ratis was interrupted while it renamed or deleted files, it
- * does not start again, or refuses all new entries. This class finishes such work:
+ * does not start again, or rejects all new entries. This class finishes such work:
  *
  * <pre>
- *   log_0-9, log_inprogress_10               a whole log
+ *   log_0-9, log_inprogress_10               a complete log
  *   log_inprogress_0, log_inprogress_10      a power loss took the rename of the first file
  *   log_0-9, log_20-29, log_inprogress_30    killed while old files were deleted, the newest of them first
  *   log_inprogress_0, snapshot.1_50          killed after a snapshot was installed, before the old log was deleted
@@ -152,7 +152,7 @@ public final class LogSegments {
     }
 
     /**
-     * Deletes files that are followed by a gap, or all if the whole log ends before the snapshot at {@code snapshot}. The snapshot
+     * Deletes files that are followed by a gap, or all if the complete log ends before the snapshot at {@code snapshot}. The snapshot
      * must be loaded already, and contains all these entries.
      */
     public void deleteCovered(long snapshot) throws IOException {

@@ -10,8 +10,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Puts this library's interceptors in front of Ratis's gRPC server. They see each message of other members before Ratis does, and
- * each answer after Ratis. Each interceptor has one job. One that is also a
- * {@link ServerTransportFilter} hears of new connections.
+ * each reply after Ratis. Each interceptor has one job. One that is also a
+ * {@link ServerTransportFilter} is notified of new connections.
  */
 public final class RaftInterceptors implements GrpcServices.Customizer {
     private final GrpcServices.Customizer next;
@@ -19,7 +19,7 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
 
     /**
      * @param next the application's own customizer, which is called as before; may be null
-     * @param interceptors the last one is nearest to the network: it sees requests first and answers last
+     * @param interceptors the last one is nearest to the network: it sees requests first and replies last
      */
     public RaftInterceptors(GrpcServices.@Nullable Customizer next, List<ServerInterceptor> interceptors) {
         this.next = next == null ? GrpcServices.Customizer.getDefaultInstance() : next;

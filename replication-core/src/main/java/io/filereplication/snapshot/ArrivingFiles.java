@@ -24,9 +24,9 @@ final class ArrivingFiles {
     private static final Pattern NAME = Pattern.compile("[0-9a-f]{64}");
 
     private final Disk disk;
-    private final SpaceReservations room;
+    private final SpaceReservations reservations;
     private final Writeback writeback;
-    private final ContentFiles whole;
+    private final ContentFiles contents;
 
     // Everything below is guarded by this.
 
@@ -35,12 +35,13 @@ final class ArrivingFiles {
     /** Space for the files that will be received. */
     private SpaceReservations.Reservation reserved;
 
-    ArrivingFiles(Disk disk, SpaceReservations room, Writeback writeback, ContentFiles whole) throws StorageException {
+    ArrivingFiles(Disk disk, SpaceReservations reservations, Writeback writeback, ContentFiles contents)
+            throws StorageException {
         this.disk = disk;
-        this.room = room;
+        this.reservations = reservations;
         this.writeback = writeback;
-        this.whole = whole;
-        this.reserved = room.reserve(0);
+        this.contents = contents;
+        this.reserved = reservations.reserve(0);
     }
 
     /**
@@ -57,10 +58,10 @@ final class ArrivingFiles {
             Seen seen = isMissing ? disk.stat(Names.inPartial(name)) : null;
             bytes -= seen == null ? 0 : seen.stamp().sizeBytes();
         }
-        if (!mustFit && bytes > 0 && room.missing(bytes) > 0) {
+        if (!mustFit && bytes > 0 && reservations.missing(bytes) > 0) {
             return false;
         }
-        SpaceReservations.Reservation all = room.reserve(Math.max(0, bytes));
+        SpaceReservations.Reservation all = reservations.reserve(Math.max(0, bytes));
         synchronized (this) {
             reserved = all;
         }
@@ -77,7 +78,7 @@ final class ArrivingFiles {
         try {
             for (String name : disk.list(Names.PARTIAL)) {
                 Sha256 sha256 = NAME.matcher(name).matches() ? Sha256.parse(name) : null;
-                if (sha256 != null && !whole.isMissing(sha256) && begin(sha256)) {
+                if (sha256 != null && !contents.isMissing(sha256) && begin(sha256)) {
                     try {
                         disk.delete(Names.inPartial(name));
                     } finally {
@@ -86,7 +87,7 @@ final class ArrivingFiles {
                 }
             }
         } catch (StorageException e) {
-            whole.failure("cannot delete partial files of snapshots: {}", e.getMessage());
+            contents.failure("cannot delete partial files of snapshots: {}", e.getMessage());
         }
     }
 
@@ -209,7 +210,7 @@ final class ArrivingFiles {
                         this + " with " + length() + " bytes and digest " + found.whole() + " is not whole");
             }
             FileStamp stamp = out().sync();
-            var unused = whole.add(name, found, stamp, stamp, pin);
+            var unused = contents.add(name, found, stamp, stamp, pin);
             isAdded = true;
         }
 
@@ -237,7 +238,7 @@ final class ArrivingFiles {
                     disk.delete(name);
                 }
             } catch (StorageException e) {
-                whole.failure("cannot delete a partial file of a snapshot: {}", e.getMessage());
+                contents.failure("cannot delete a partial file of a snapshot: {}", e.getMessage());
             }
             space.close();
             end(entry.sha256());

@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, and small ones share
- * one. If a member fails, the next one is asked for the rest. The attempt ends when each file is here or was refused by all members.
+ * one. If a member fails, the next one sends the rest. The attempt ends when each file is here or was rejected by all members.
  *
  * <p>Thread-safe.
  */
@@ -49,7 +49,7 @@ final class Attempt {
     private final SnapshotOffer offer;
     private final SnapshotStore store;
     private final Fetcher fetcher;
-    private final Questions members;
+    private final OfferRequests members;
     private final Scheduler scheduler;
     private final NodeLog log;
 
@@ -78,7 +78,7 @@ final class Attempt {
             SnapshotOffer offer,
             SnapshotStore store,
             Fetcher fetcher,
-            Questions members,
+            OfferRequests members,
             Scheduler scheduler,
             NodeLog log) {
         this.offer = offer;
@@ -117,7 +117,7 @@ final class Attempt {
     }
 
     /** Returns true if all files are here. */
-    boolean isWhole() {
+    boolean isComplete() {
         return !isStopped() && !isIncomplete;
     }
 
@@ -152,7 +152,7 @@ final class Attempt {
                     ? store.missingBytes(listOf(offer).entry())
                     : Long.MAX_VALUE;
         } catch (StorageException | RuntimeException e) {
-            LOG.debug("Cannot look at the list of snapshot {}", offer.id(), e);
+            LOG.debug("Cannot read the list of snapshot {}", offer.id(), e);
             return Long.MAX_VALUE;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -264,7 +264,7 @@ final class Attempt {
             this.file = file;
         }
 
-        boolean isWhole() {
+        boolean isComplete() {
             return hasher.digestSoFar().equals(file.entry().sha256());
         }
     }
@@ -301,7 +301,7 @@ final class Attempt {
         }
     }
 
-    /** Hashes the bytes that an earlier attempt left, up to the last whole chunk. */
+    /** Hashes the bytes that an earlier attempt left, up to the last complete chunk. */
     private void resume(Item item) throws StorageException, InterruptedException {
 
         long size = item.file.entry().sizeBytes();
@@ -322,7 +322,7 @@ final class Attempt {
             item.hasher.update(buffer.flip());
         }
         here.addAndGet(useful);
-        boolean isWrong = useful == size ? !item.isWhole() : item.hasher.position() < useful;
+        boolean isWrong = useful == size ? !item.isComplete() : item.hasher.position() < useful;
         if (isWrong && !isCancelled) {
             beginAgain(item);
         }
@@ -334,12 +334,12 @@ final class Attempt {
         item.hasher = new PrefixHasher();
     }
 
-    /** Makes the whole ones of these files durable, and removes them from the list. */
+    /** Makes the complete ones of these files durable, and removes them from the list. */
     private void finish(List<Item> open) throws StorageException {
-        List<Item> whole = open.stream().filter(Item::isWhole).toList();
-        open.removeAll(whole);
+        List<Item> complete = open.stream().filter(Item::isComplete).toList();
+        open.removeAll(complete);
         List<StorageException> failures = new ArrayList<>();
-        scheduler.forEach(whole, item -> {
+        scheduler.forEach(complete, item -> {
             try {
                 store.finish(item.file, item.hasher.digests());
             } catch (StorageException e) {
@@ -354,7 +354,7 @@ final class Attempt {
     }
 
     /**
-     * Returns the member to ask next, or null if none is left. Members with the snapshot come first, and of those the one with the fewest
+     * Returns the next source, or null if none is left. Members with the snapshot come first, and of those the one with the fewest
      * exchanges. Others may have some of the files.
      */
     private @Nullable NodeId take(Set<NodeId> tried) {

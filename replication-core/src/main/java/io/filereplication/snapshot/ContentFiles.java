@@ -37,7 +37,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The whole files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a {@link Pin} has it.
+ * The complete files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a {@link Pin} has it.
  *
  * <p>Most files are hard links to files of the state machine. If somebody changes such a file in place, its inode, size or modification time
  * shows that, and the file is not used any more.
@@ -54,7 +54,7 @@ final class ContentFiles {
     private static final int COPY_BYTES = 1 << 20;
 
     private final Disk disk;
-    private final SpaceReservations room;
+    private final SpaceReservations reservations;
     private final Writeback writeback;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -80,13 +80,13 @@ final class ContentFiles {
 
     ContentFiles(
             Disk disk,
-            SpaceReservations room,
+            SpaceReservations reservations,
             Writeback writeback,
             Scheduler scheduler,
             InstantSource clock,
             NodeLog log) {
         this.disk = disk;
-        this.room = room;
+        this.reservations = reservations;
         this.writeback = writeback;
         this.scheduler = scheduler;
         this.log = log;
@@ -96,7 +96,7 @@ final class ContentFiles {
     }
 
     /**
-     * A whole file on this disk.
+     * A complete file on this disk.
      *
      * @param stamp its attributes, as long as nobody has changed it
      * @param source the attributes of the state machine's file; another file if hard links are not possible
@@ -202,7 +202,7 @@ final class ContentFiles {
     }
 
     /** Returns true if all contents are here. From memory. */
-    synchronized boolean isWhole(Pin pin) {
+    synchronized boolean isComplete(Pin pin) {
         return contents.keySet().containsAll(pin.contents);
     }
 
@@ -342,11 +342,11 @@ final class ContentFiles {
     }
 
     /** Adds a durable file from {@code partial/}. It replaces another file with the same content. */
-    Content add(String partial, PrefixDigests whole, FileStamp stamp, FileStamp source, Pin pin)
+    Content add(String partial, PrefixDigests prefixes, FileStamp stamp, FileStamp source, Pin pin)
             throws StorageException {
-        digests.save(whole);
-        String name = DIRECTORY + "/" + whole.whole().hex() + "-" + stamp.modifiedNanos();
-        Content content = new Content(whole.whole(), name, stamp, source);
+        digests.save(prefixes);
+        String name = DIRECTORY + "/" + prefixes.whole().hex() + "-" + stamp.modifiedNanos();
+        Content content = new Content(prefixes.whole(), name, stamp, source);
         move(partial, content, pin);
         return content;
     }
@@ -395,7 +395,7 @@ final class ContentFiles {
     /** Copies a file on a file system without hard links. */
     private void copy(String name, String other, FileStamp expected) throws StorageException {
         try (Disk.Reader in = disk.read(name);
-                SpaceReservations.Reservation space = room.reserve(expected.sizeBytes());
+                SpaceReservations.Reservation space = reservations.reserve(expected.sizeBytes());
                 Disk.Writer out = writeback.write(other)) {
             out.truncate(0);
             ByteBuffer buffer = ByteBuffer.allocate((int) Math.max(1, Math.min(COPY_BYTES, expected.sizeBytes())));

@@ -24,22 +24,22 @@ import org.slf4j.LoggerFactory;
 /**
  * Downloads a snapshot of another member's state machine when this member needs one.
  *
- * <p>A download goes through attempts. In each attempt it asks all members which snapshots they have, chooses one, and fetches the files that
+ * <p>A download goes through attempts. In each attempt it requests the offers of all members, chooses one, and fetches the files that
  * are not here. If some files cannot be fetched, it pauses and begins another attempt. Everything that is here by then counts.
  *
  * <pre>
- *   ask all members  →  choose  →  fetch the list  →  fetch the files  →  ready
+ *   request offers   →  choose  →  fetch the list  →  fetch the files  →  ready
  *         ↑                               |                  |
  *         └───────────── pause ───────────┴──────────────────┘
  * </pre>
  *
- * <p>Each question renews a <i>lease</i>: for 30 s, the members delete neither the chosen snapshot nor their logs after it.
+ * <p>Each request renews a <i>lease</i>: for 30 s, the members delete neither the chosen snapshot nor their logs after it.
  *
  * <p>Thread-safe. Uses at most {@link #WORKERS} workers of its scheduler at a time.
  */
 public final class SnapshotDownload {
     /** The largest useful number of workers: one more syncs large files while they arrive. */
-    public static final int WORKERS = Attempt.EXCHANGES + Questions.AT_ONCE + 1;
+    public static final int WORKERS = Attempt.EXCHANGES + OfferRequests.MAX_PARALLEL + 1;
 
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotDownload.class);
 
@@ -47,15 +47,15 @@ public final class SnapshotDownload {
     private static final SnapshotId NO_LOG = new SnapshotId(0, Long.MAX_VALUE);
 
     /** Much shorter than a lease. */
-    private static final Duration QUESTION_INTERVAL = Duration.ofSeconds(5);
-    /** A line in the log after every second question. */
-    private static final int QUESTIONS_PER_LINE = 2;
+    private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(5);
+    /** A line in the log after every second request. */
+    private static final int RENEWALS_PER_LINE = 2;
     /** When one member offers a useful snapshot, the others have this long to offer a newer one. */
-    private static final Duration PATIENCE = Duration.ofSeconds(1);
-    /** A snapshot that nobody asks for during this time is not needed any more. */
-    private static final Duration INTEREST = Duration.ofMinutes(10);
+    private static final Duration OFFER_TIMEOUT = Duration.ofSeconds(1);
+    /** A snapshot that nobody requests during this time is not needed any more. */
+    private static final Duration INTEREST_TIMEOUT = Duration.ofMinutes(10);
     /** After this long without a new byte or log entry, for example on a full disk, the other members may purge their logs again. */
-    private static final Duration STUCK = Duration.ofHours(1);
+    private static final Duration STUCK_TIMEOUT = Duration.ofHours(1);
 
     /** Number of offers whose lists are compared. */
     private static final int MAX_COMPARED = 8;
@@ -63,12 +63,12 @@ public final class SnapshotDownload {
     private static final double CLEARLY_FEWER = 0.9;
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(500);
-    private static final Duration LONGEST_PAUSE = Duration.ofSeconds(10);
+    private static final Duration MAX_PAUSE = Duration.ofSeconds(10);
     private static final int MAX_DOUBLINGS = 10;
 
     private final SnapshotStore store;
     private final Fetcher fetcher;
-    private final Questions questions;
+    private final OfferRequests requests;
     private final Path target;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -88,10 +88,10 @@ public final class SnapshotDownload {
 
     private int failures;
     private @Nullable String problem;
-    /** The present choice, which waits for answers. */
+    /** The present choice, which waits for responses. */
     private @Nullable Object choice;
 
-    private boolean isPatient;
+    private boolean hasOfferTimeout;
     /** The last chosen snapshot. */
     private @Nullable Attempt attempt;
 
@@ -104,7 +104,7 @@ public final class SnapshotDownload {
     /** The last call of {@link #need} or {@link #ready}. */
     private long wantedNanos;
 
-    /** When this member last got on: {@link #lastProgress} changed, or the download began or was complete. */
+    /** When this member last made progress: {@link #lastProgress} changed, or the download began or was complete. */
     private long progressNanos;
 
     private long lastProgress;
@@ -118,7 +118,7 @@ public final class SnapshotDownload {
      * Creates a download that does nothing yet.
      *
      * @param members the other members of the group, whose snapshots may be used. Called on any thread, and must not block
-     * @param target the directory for the whole snapshot, on the file system of the store. Its parent exists
+     * @param target the directory for the complete snapshot, on the file system of the store. Its parent exists
      * @param scheduler has {@link #WORKERS} workers or more for the best speed
      */
     public SnapshotDownload(
@@ -132,14 +132,14 @@ public final class SnapshotDownload {
             NodeLog log) {
         this.store = store;
         this.fetcher = fetcher;
-        this.questions = new Questions(
+        this.requests = new OfferRequests(
                 peers,
                 (member, offers) ->
                         isNeeded() ? filter.select(member, offers) : OfferFilter.Result.reject("was only sent a lease"),
                 members,
                 scheduler,
                 log,
-                this::considerAnswers);
+                this::onResponse);
         this.target = target;
         this.scheduler = scheduler;
         this.log = log;
@@ -151,7 +151,7 @@ public final class SnapshotDownload {
      * @param snapshot the chosen or ready snapshot; null if there is none
      * @param source a member that sends files at the moment; null if there is none
      * @param receivedBytes the part of the snapshot that is here, which includes files that were here before
-     * @param totalBytes size of the whole snapshot
+     * @param totalBytes size of the complete snapshot
      * @param remaining the expected time until the last file; null if unknown
      * @param problem the last failure in words, until a snapshot is ready; null if there was none
      */
@@ -230,14 +230,14 @@ public final class SnapshotDownload {
      */
     public void leaseLog(SnapshotId applied) {
         if (!isNeeded() && !isStuck(applied.index())) {
-            questions.ask(applied);
+            requests.send(applied);
         }
     }
 
     /** Lets the members purge their logs at once. Does nothing during a download. Never blocks. */
     public void endLease() {
         if (!isNeeded()) {
-            questions.ask(NO_LOG);
+            requests.send(NO_LOG);
         }
     }
 
@@ -264,19 +264,19 @@ public final class SnapshotDownload {
         return new Progress(attempt.offer().id(), attempt.source(), here, total, remaining, problem);
     }
 
-    /** Asks all members for their snapshots, and renews the lease unless the download is stuck. */
-    private void ask(@Nullable SnapshotId lease) {
-        questions.ask(isStuck(receivedBytes()) ? null : lease);
+    /** Requests the offers of all members, and renews the lease unless the download is stuck. */
+    private void requestOffers(@Nullable SnapshotId lease) {
+        requests.send(isStuck(receivedBytes()) ? null : lease);
     }
 
-    /** {@code progress} changes as long as this member gets on. */
+    /** {@code progress} changes as long as this member makes progress. */
     private synchronized boolean isStuck(long progress) {
         long now = scheduler.nanoTime();
         if (progress != lastProgress) {
             lastProgress = progress;
             progressNanos = now;
         }
-        return now - progressNanos >= STUCK.toNanos();
+        return now - progressNanos >= STUCK_TIMEOUT.toNanos();
     }
 
     // Attempts. One task or timer at a time goes on with the download.
@@ -291,12 +291,12 @@ public final class SnapshotDownload {
 
     /** Requires the lock. */
     private boolean isWanted() {
-        return scheduler.nanoTime() - wantedNanos < INTEREST.toNanos();
+        return scheduler.nanoTime() - wantedNanos < INTEREST_TIMEOUT.toNanos();
     }
 
     private enum Step {
         ABANDON,
-        ASK,
+        REQUEST,
         STOP
     }
 
@@ -310,14 +310,14 @@ public final class SnapshotDownload {
             }
             next = nextStep();
         }
-        if (next == Step.ASK) {
-            questions.clear();
-            ask(lease());
+        if (next == Step.REQUEST) {
+            requests.clear();
+            requestOffers(lease());
             synchronized (this) {
                 choice = new Object();
-                isPatient = false;
+                hasOfferTimeout = false;
             }
-            considerAnswers();
+            onResponse();
         }
     }
 
@@ -336,7 +336,7 @@ public final class SnapshotDownload {
         if (attempt != null && attempt.isCancelled()) {
             attempt = null;
         }
-        return Step.ASK;
+        return Step.REQUEST;
     }
 
     /**
@@ -350,18 +350,18 @@ public final class SnapshotDownload {
         return least < 0 ? null : new SnapshotId(0, least);
     }
 
-    /** Chooses a snapshot if all members have answered, or soon after the first useful answer. */
-    private void considerAnswers() {
+    /** Chooses a snapshot if all members have responded, or soon after the first useful response. */
+    private void onResponse() {
         Object current;
         synchronized (this) {
             current = choice;
             if (current == null) {
                 return;
             }
-            if (!questions.areAnswered()) {
-                if (!isPatient && !useful().isEmpty()) {
-                    isPatient = true;
-                    scheduler.schedule(PATIENCE, () -> scheduler.executeSoon(() -> choose(current)));
+            if (!requests.areComplete()) {
+                if (!hasOfferTimeout && !useful().isEmpty()) {
+                    hasOfferTimeout = true;
+                    scheduler.schedule(OFFER_TIMEOUT, () -> scheduler.executeSoon(() -> choose(current)));
                 }
                 return;
             }
@@ -384,7 +384,7 @@ public final class SnapshotDownload {
         synchronized (this) {
             index = least;
             if (best != null && index >= 0 && best.id().index() >= index) {
-                next = new Attempt(best, store, fetcher, questions, scheduler, log);
+                next = new Attempt(best, store, fetcher, requests, scheduler, log);
                 attempt = next;
                 begunNanos = scheduler.nanoTime();
                 measuredBytes = 0;
@@ -400,13 +400,13 @@ public final class SnapshotDownload {
                     LOG,
                     "this node needs a snapshot that ends at log entry {} or later, but no member has offered one: {}",
                     index,
-                    questions);
-            pause("No member has offered a snapshot that ends at log entry " + index + " or later: " + questions);
+                    requests);
+            pause("No member has offered a snapshot that ends at log entry " + index + " or later: " + requests);
         }
     }
 
     private void start(Attempt next) {
-        ask(next.offer().id());
+        requestOffers(next.offer().id());
         startTicking();
         scheduler.executeSoon(() -> next.run(() -> end(next)));
     }
@@ -414,7 +414,7 @@ public final class SnapshotDownload {
     /** The offers that would help, the newest first. Requires the lock. */
     private List<SnapshotOffer> useful() {
         Map<SnapshotOffer, Integer> useful = new HashMap<>();
-        questions.offers().values().stream()
+        requests.offers().values().stream()
                 .flatMap(List::stream)
                 .filter(offer ->
                         least >= 0 && offer.id().index() >= least && offer.listBytes() <= SnapshotStore.MAX_LIST_BYTES)
@@ -441,7 +441,7 @@ public final class SnapshotDownload {
         if (useful.size() > 1 && store.hasSnapshots()) {
             long fewest = Long.MAX_VALUE;
             for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
-                long missing = new Attempt(offer, store, fetcher, questions, scheduler, log).missingBytes();
+                long missing = new Attempt(offer, store, fetcher, requests, scheduler, log).missingBytes();
                 if (missing < fewest * CLEARLY_FEWER) {
                     fewest = missing;
                     best = offer;
@@ -458,7 +458,7 @@ public final class SnapshotDownload {
             receivedBytes += ended.receivedBytes();
         }
         StorageException failure = ended.failure();
-        if (ended.isWhole()) {
+        if (ended.isComplete()) {
             try {
                 store.complete(ended.offer().id(), ended.files(), target);
             } catch (StorageException e) {
@@ -467,7 +467,7 @@ public final class SnapshotDownload {
         }
         if (ended.isCancelled()) {
             begin();
-        } else if (failure != null || !ended.isWhole()) {
+        } else if (failure != null || !ended.isComplete()) {
             synchronized (this) {
                 failures = ended.receivedBytes() > 0 ? 0 : failures;
             }
@@ -478,13 +478,13 @@ public final class SnapshotDownload {
         }
     }
 
-    private void markReady(Attempt whole) {
+    private void markReady(Attempt complete) {
         long nanos;
         synchronized (this) {
-            if (whole.isCancelled()) {
+            if (complete.isCancelled()) {
                 return;
             }
-            ready = whole.offer().id();
+            ready = complete.offer().id();
             problem = null;
             failures = 0;
             progressNanos = scheduler.nanoTime();
@@ -493,9 +493,9 @@ public final class SnapshotDownload {
         log.info(
                 LOG,
                 "snapshot {} is complete: {} MB, of which {} MB were received in {} s",
-                whole.offer().id(),
-                megabytes(whole.offer().totalBytes()),
-                megabytes(whole.receivedBytes()),
+                complete.offer().id(),
+                megabytes(complete.offer().totalBytes()),
+                megabytes(complete.receivedBytes()),
                 TimeUnit.NANOSECONDS.toSeconds(nanos));
     }
 
@@ -524,7 +524,7 @@ public final class SnapshotDownload {
         synchronized (this) {
             problem = why;
             Duration doubled = FIRST_PAUSE.multipliedBy(1L << Math.min(failures++, MAX_DOUBLINGS));
-            length = doubled.compareTo(LONGEST_PAUSE) < 0 ? doubled : LONGEST_PAUSE;
+            length = doubled.compareTo(MAX_PAUSE) < 0 ? doubled : MAX_PAUSE;
             if (mustAbandon || (attempt != null && attempt.isCancelled())) {
                 length = Duration.ZERO;
             }
@@ -541,7 +541,7 @@ public final class SnapshotDownload {
         });
     }
 
-    // News for members and people.
+    // Renews leases and logs progress.
 
     private void startTicking() {
         synchronized (this) {
@@ -550,7 +550,7 @@ public final class SnapshotDownload {
             }
             isTicking = true;
         }
-        scheduler.schedule(QUESTION_INTERVAL, this::tick);
+        scheduler.schedule(RENEWAL_INTERVAL, this::tick);
     }
 
     /** Renews the lease, and measures the speed. */
@@ -568,17 +568,17 @@ public final class SnapshotDownload {
                 return;
             }
             chosen = attempt.offer().id();
-            double seconds = QUESTION_INTERVAL.toMillis() / 1_000.0;
+            double seconds = RENEWAL_INTERVAL.toMillis() / 1_000.0;
             double present = (attempt.receivedBytes() - measuredBytes) / seconds;
             bytesPerSecond = bytesPerSecond == 0 ? present : (bytesPerSecond + present) / 2;
             measuredBytes = attempt.receivedBytes();
-            hasLine = ++ticks % QUESTIONS_PER_LINE == 0 && ready == null;
+            hasLine = ++ticks % RENEWALS_PER_LINE == 0 && ready == null;
         }
-        ask(chosen);
+        requestOffers(chosen);
         if (hasLine) {
             scheduler.executeSoon(() -> log.info(LOG, "{}", progress()));
         }
-        scheduler.schedule(QUESTION_INTERVAL, this::tick);
+        scheduler.schedule(RENEWAL_INTERVAL, this::tick);
     }
 
     private static long megabytes(long bytes) {

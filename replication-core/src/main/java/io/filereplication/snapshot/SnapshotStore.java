@@ -54,7 +54,7 @@ import org.slf4j.LoggerFactory;
  * The snapshots of one Raft group that this node can send, install, or is receiving.
  *
  * <pre>
- *   files/&lt;sha256&gt;-&lt;modification time&gt;   one whole file of any snapshot; a hard link, so it costs no space
+ *   files/&lt;sha256&gt;-&lt;modification time&gt;   one complete file of any snapshot; a hard link, so it costs no space
  *   partial/&lt;sha256&gt;                       a file that is being received
  *   partial/own-&lt;number&gt;                   a file of this node's state machine that is being hashed
  *   digests/&lt;sha256&gt;                       digests of each MiB
@@ -80,11 +80,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     private static final String HISTORY = Names.OWN + "/history";
     private static final Pattern LIST_NAME = Pattern.compile("[0-9]{1,19}_[0-9]{1,19}-([0-9a-f]{64})");
 
-    /** A member that does not repeat its question for this long no longer needs anything. */
+    /** A member that does not repeat its request for this long no longer needs anything. */
     private static final Duration LEASE = Duration.ofSeconds(30);
     /** Minimum time between two searches for files that were changed in place. */
     private static final Duration INSPECTION = Duration.ofSeconds(30);
-    /** Number of snapshots that are offered without a question for them. */
+    /** Number of snapshots that are offered without a lease. */
     private static final int OFFERED = 2;
 
     /** The digests that the state machine has named for the files of its last snapshot, and that were right. */
@@ -106,7 +106,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     private final NavigableMap<SnapshotId, Snapshot> snapshots = new TreeMap<>(Comparator.reverseOrder());
     /** The snapshot that is being received. */
     private @Nullable Snapshot unfinished;
-    /** False if an earlier process began to receive the snapshot, and nobody has asked for it since. */
+    /** False if an earlier process began to receive the snapshot, and nobody has requested it since. */
     private boolean isBegun;
     /** Contents that were received before their snapshot has begun, such as its list. */
     private Pin early;
@@ -140,10 +140,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
         disk.sync(Names.OWN);
         disk.sync("");
-        SpaceReservations room = new SpaceReservations(disk);
+        SpaceReservations reservations = new SpaceReservations(disk);
         Writeback writeback = new Writeback(disk, scheduler);
-        this.files = new ContentFiles(disk, room, writeback, scheduler, clock, log);
-        this.arrivals = new ArrivingFiles(disk, room, writeback, files);
+        this.files = new ContentFiles(disk, reservations, writeback, scheduler, clock, log);
+        this.arrivals = new ArrivingFiles(disk, reservations, writeback, files);
         this.early = files.pin();
         restore();
     }
@@ -188,7 +188,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         for (String name : disk.list(LISTS)) {
             Snapshot found = restore(name);
             if (found != null) {
-                Snapshot other = (files.isWhole(found.pin()) ? snapshots : incomplete).put(found.id(), found);
+                Snapshot other = (files.isComplete(found.pin()) ? snapshots : incomplete).put(found.id(), found);
                 if (other != null) {
                     files.release(other.pin());
                 }
@@ -439,7 +439,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     // Members.
 
     /**
-     * Answers a member's question for snapshots, the newest first. From memory.
+     * Responds to a member's request for offers, the newest first. From memory.
      *
      * @param needed the snapshot that the member is fetching, or the last entry that it has applied since; null: nothing. For the next
      *     30 seconds the member has a lease: that snapshot stays, and {@link #leastNeeded} is at most its index
@@ -447,7 +447,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     @Override
     public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
         if (mayInspect(needed)) {
-            // Finds files that were changed in place, before the member asks for them.
+            // Finds files that were changed in place, before the member requests them.
             var unused = scheduler.tryExecute(files::inspect);
         }
         synchronized (this) {
@@ -503,12 +503,12 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     // A snapshot of another member.
 
-    /** Returns true if the whole content is here. From memory. */
+    /** Returns true if the complete content is here. From memory. */
     public boolean has(FileEntry file) {
         return files.get(file.sha256(), file.sizeBytes()) != null;
     }
 
-    /** Returns true if a whole or an unfinished snapshot is here, so that another one may need fewer files. From memory. */
+    /** Returns true if a complete or an unfinished snapshot is here, so that another one may need fewer files. From memory. */
     public synchronized boolean hasSnapshots() {
         return !snapshots.isEmpty() || unfinished != null;
     }

@@ -9,15 +9,15 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Encodes and decodes the question for snapshots and its answer.
+ * Encodes and decodes the request for snapshots and its response.
  *
  * <pre>
- * The question has the header of a request for bytes, with kind 12 and 0 files. Then:
+ * The request has the header of a request for bytes, with kind 12 and 0 files. Then:
  *   0        needed                  1 byte: 1 if the client needs a snapshot, otherwise 0
  *   1        term                    8 bytes, of the needed snapshot; 0 if there is none
  *   9        index                   8 bytes, likewise
  *
- * The answer is one message of kind 13 with the file number ffff. After the header:
+ * The response is one message of kind 13 with the file number ffff. After the header:
  *   0        number of offers        1 byte, 0 to 16
  *            then for each offer:
  *   0        term                    8 bytes
@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  */
 final class SnapshotCodec {
-    /** Bytes of the answer's header and the number of offers. They tell the length of the answer. */
+    /** Bytes of the response's header and the number of offers. They tell the length of the response. */
     static final int RESPONSE_START_BYTES = Protocol.RESPONSE_HEADER_BYTES + 1;
 
     private static final int REQUEST_BYTES = 1 + 8 + 8;
@@ -36,7 +36,7 @@ final class SnapshotCodec {
 
     private SnapshotCodec() {}
 
-    /** Writes the part of a question between header and tag. */
+    /** Writes the part of a request between header and tag. */
     static ByteBuffer write(@Nullable SnapshotId needed) {
         ByteBuffer out = ByteBuffer.allocate(REQUEST_BYTES);
         if (needed != null) {
@@ -45,7 +45,7 @@ final class SnapshotCodec {
         return out.clear();
     }
 
-    /** Reads a verified question. {@code body} is the part between header and tag. */
+    /** Reads a verified request. {@code body} is the part between header and tag. */
     static @Nullable SnapshotId read(int count, ByteBuffer body) throws WireException {
         FieldReader fields = new FieldReader(body);
         int needed = fields.u8();
@@ -67,12 +67,12 @@ final class SnapshotCodec {
         return new SnapshotId(term, index);
     }
 
-    /** Length of the whole answer with {@code offers} offers. */
+    /** Length of the complete response with {@code offers} offers. */
     static int responseBytes(int offers) {
         return RESPONSE_START_BYTES + offers * OFFER_BYTES + Protocol.TAG_BYTES;
     }
 
-    /** Length of the answer that begins with {@code start}, which is not verified yet. */
+    /** Length of the response that begins with {@code start}, which is not verified yet. */
     static int responseBytes(ByteBuffer start) throws WireException {
         int offers = start.get(Protocol.RESPONSE_HEADER_BYTES) & 0xff;
         if (offers > Protocol.MAX_OFFERS) {
@@ -82,7 +82,7 @@ final class SnapshotCodec {
         return responseBytes(offers);
     }
 
-    /** Writes the part of an answer between header and tag. */
+    /** Writes the part of a response between header and tag. */
     static void write(List<SnapshotOffer> offers, ByteBuffer out) {
         out.put((byte) offers.size());
         for (SnapshotOffer offer : offers) {

@@ -20,60 +20,60 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Asks the members which snapshots they have, and remembers the last answer of each. Thread-safe. */
-final class Questions {
-    /** Number of members that are asked at a time. */
-    static final int AT_ONCE = 8;
+/** Requests the offers of all members, and remembers the last response of each. Thread-safe. */
+final class OfferRequests {
+    /** Maximum number of parallel requests. */
+    static final int MAX_PARALLEL = 8;
 
-    private static final Logger LOG = LoggerFactory.getLogger(Questions.class);
+    private static final Logger LOG = LoggerFactory.getLogger(OfferRequests.class);
 
     private final SnapshotPeers peers;
     private final OfferFilter filter;
     private final Supplier<List<NodeId>> members;
     private final Scheduler scheduler;
     private final NodeLog log;
-    private final Runnable onAnswer;
+    private final Runnable onResponse;
 
     // Everything below is guarded by this.
 
     private @Nullable SnapshotId needed;
-    /** Members that wait for their question. */
+    /** Members whose request has not been sent yet. */
     private final Deque<NodeId> waiting = new ArrayDeque<>();
-    /** Members that have not answered yet, with those that wait. */
-    private final Set<NodeId> asked = new HashSet<>();
+    /** Members that have not responded yet, including the waiting ones. */
+    private final Set<NodeId> pending = new HashSet<>();
 
     private final Map<NodeId, List<SnapshotOffer>> offers = new TreeMap<>();
-    private final Map<NodeId, String> answers = new TreeMap<>();
+    private final Map<NodeId, String> responses = new TreeMap<>();
     private int workers;
 
-    /** {@code onAnswer} runs after each answer or failure, on a worker. */
-    Questions(
+    /** {@code onResponse} runs after each response or failure, on a worker. */
+    OfferRequests(
             SnapshotPeers peers,
             OfferFilter filter,
             Supplier<List<NodeId>> members,
             Scheduler scheduler,
             NodeLog log,
-            Runnable onAnswer) {
+            Runnable onResponse) {
         this.peers = peers;
         this.filter = filter;
         this.members = members;
         this.scheduler = scheduler;
         this.log = log;
-        this.onAnswer = onAnswer;
+        this.onResponse = onResponse;
     }
 
     /**
-     * Asks all members, except those that have not answered the last question yet. Never blocks.
+     * Sends a request to all members, except those that have not responded to the last one. Never blocks.
      *
      * @param lease this snapshot, and the log after it, stay on the members for 30 s; null: nothing
      */
-    void ask(@Nullable SnapshotId lease) {
+    void send(@Nullable SnapshotId lease) {
         List<NodeId> all = members.get();
         int more;
         synchronized (this) {
             needed = lease;
-            all.stream().filter(asked::add).forEach(waiting::add);
-            more = Math.min(waiting.size(), AT_ONCE - workers);
+            all.stream().filter(pending::add).forEach(waiting::add);
+            more = Math.min(waiting.size(), MAX_PARALLEL - workers);
             workers += more;
         }
         for (int i = 0; i < more; i++) {
@@ -83,8 +83,8 @@ final class Questions {
 
     private void work() {
         for (NodeId member = next(); member != null; member = next()) {
-            ask(member);
-            onAnswer.run();
+            send(member);
+            onResponse.run();
         }
     }
 
@@ -94,59 +94,59 @@ final class Questions {
         return member;
     }
 
-    private void ask(NodeId member) {
+    private void send(NodeId member) {
         SnapshotId lease;
         synchronized (this) {
             lease = needed;
         }
         List<SnapshotOffer> offered = List.of();
-        String answer = "an unexpected failure";
+        String response = "an unexpected failure";
         try {
             List<SnapshotOffer> all = peers.snapshots(member, lease);
             if (all.isEmpty()) {
-                answer = "has no snapshot";
+                response = "has no snapshot";
             } else {
                 OfferFilter.Result selected = filter.select(member, all);
                 offered = selected.accepted();
-                answer = Objects.requireNonNullElse(
+                response = Objects.requireNonNullElse(
                         selected.rejection(), "has " + all.get(0).id());
             }
         } catch (FetchException e) {
-            answer = e.kind().documentedName().replace('_', ' ');
+            response = e.kind().documentedName().replace('_', ' ');
             LOG.debug("{} did not say which snapshots it has", member, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            answer = "this node is closing";
+            response = "this node is closing";
         } catch (RuntimeException e) {
             log.error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
         } finally {
             synchronized (this) {
-                asked.remove(member);
+                pending.remove(member);
                 offers.put(member, offered);
-                answers.put(member, answer);
+                responses.put(member, response);
             }
         }
     }
 
-    /** Forgets all answers. */
+    /** Forgets all responses. */
     synchronized void clear() {
         offers.clear();
-        answers.clear();
+        responses.clear();
     }
 
-    /** Returns true if no member must answer any more. */
-    synchronized boolean areAnswered() {
-        return asked.isEmpty();
+    /** Returns true if no response is pending. */
+    synchronized boolean areComplete() {
+        return pending.isEmpty();
     }
 
-    /** The offers of each member that has answered or failed. */
+    /** The offers of each member that has responded or failed. */
     synchronized Map<NodeId, List<SnapshotOffer>> offers() {
         return new TreeMap<>(offers);
     }
 
-    /** The answers, for people. */
+    /** The responses, for the log and the status. */
     @Override
     public synchronized String toString() {
-        return answers.isEmpty() ? "there is no other member" : answers.toString();
+        return responses.isEmpty() ? "there is no other member" : responses.toString();
     }
 }
