@@ -38,18 +38,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends requests to the current members of the group: log entries to the leader, questions to a given member.
+ * Sends requests to the current members of the group: log entries to the leader, queries to a given member.
  *
- * <p>Makes a new {@link RaftClient} when members or their addresses have changed, and after a failure that leaves the client
- * unusable. Ratis 3.3.0 remembers the last leader of a group for a minute, for all clients of a process. So a client that
- * replaces a failed one starts with another member.
+ * <p>Creates a new {@link RaftClient} when members or their addresses have changed, and after a failure that leaves the
+ * client unusable. Ratis 3.3.0 remembers the last leader of a group for a minute, for all clients of a process. So a
+ * client that replaces a failed one starts with another member.
  *
- * <p>Thread-safe. Holds no lock while a client is made, used or closed.
+ * <p>Thread-safe. Holds no lock while a client is created, used or closed.
  */
 @SuppressWarnings("ReferenceEquality") // Compares clients by identity.
 public final class GroupClient implements Writer.Log, MemberTransport, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(GroupClient.class);
-    /** Few retries, only to find the leader. The caller repeats failed requests. */
+    /** Few retries, only to find the leader. The caller retries failed requests. */
     private static final RetryPolicy FEW =
             RetryPolicies.retryUpToMaximumCountWithFixedSleep(20, TimeDuration.valueOf(50, TimeUnit.MILLISECONDS));
 
@@ -68,10 +68,10 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
 
     private record Connected(RaftClient client, Set<String> members) {}
 
-    /** Makes Ratis clients. */
+    /** Creates Ratis clients. */
     @FunctionalInterface
     interface Factory {
-        /** Makes a client that tries {@code first} as the leader; null: the leader that Ratis remembers. */
+        /** Creates a client that tries {@code first} as the leader; null: the leader that Ratis remembers. */
         RaftClient connect(Collection<RaftPeer> peers, @Nullable RaftPeerId first);
     }
 
@@ -147,7 +147,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         return others;
     }
 
-    /** Asks only {@code member}. Uses a stale read, which needs no leader. */
+    /** Sends the query to {@code member} only, as a stale read, which needs no leader. */
     @Override
     public CompletableFuture<ByteString> ask(NodeId member, ByteString query) {
         return send(member, query)
@@ -168,7 +168,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                 });
     }
 
-    /** The reason for people. */
+    /** Describes the failure for operators. */
     private static String reasonOf(Throwable failure) {
         Throwable root = Reasons.root(failure);
         if (root instanceof AlreadyClosedException) {
@@ -207,8 +207,8 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     }
 
     /**
-     * Returns the client for the current members. If two threads make a client at the same time, one client is closed, but never
-     * the one with the newer members.
+     * Returns the client for the current members. If two threads create a client at the same time, one client is
+     * closed, but never the one with the newer members.
      */
     private RaftClient client() throws IOException {
         while (true) {

@@ -47,8 +47,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Files in the heap, for the unit tests of programs that use {@link FileReplication}. Starts no server, thread or port, and writes no
- * file except those of a {@link #view}.
+ * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server or thread, opens
+ * no port, and writes no file except those of a {@link #view}.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -56,12 +56,14 @@ import org.jspecify.annotations.Nullable;
  * assertEquals(1, files.list("sales/", null, 100).size());
  * }</pre>
  *
- * <p>The manifest of a real node decides about each change, so conflicts, versions and refusals are the real ones. The rest is simpler:
+ * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest
+ * is simpler:
  *
  * <ul>
- *   <li>It behaves like one node that is never behind and never fails. No {@link io.filereplication.OutcomeUnknownException},
- *       {@link io.filereplication.TooFewCopiesException} or {@link io.filereplication.FileNotLocalException} occurs, and every number of
- *       copies is there at once. To test your handling of these, override a method.
+ *   <li>It behaves like one node that is never behind and never fails. No {@link
+ *       io.filereplication.OutcomeUnknownException}, {@link io.filereplication.TooFewCopiesException} or {@link
+ *       io.filereplication.FileNotLocalException} occurs, and any requested number of copies exists immediately. To
+ *       test your handling of these, override a method.
  *   <li>There is no storage root, so {@link #registerAsync} finds no file.
  *   <li>Asynchronous calls are complete when they return, and their callbacks run on the calling thread.
  *   <li>Deleted files can be restored as long as this object lives.

@@ -36,7 +36,7 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** A change of the files of this node's group. It keeps the bytes of its puts until the outcome is known. Not thread-safe. */
+/** The {@link FileChange} of a real node. Keeps the bytes of its puts until the outcome is known. Not thread-safe. */
 final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
     private static final int MAX_OPEN_FILES = 32;
@@ -127,7 +127,7 @@ final class LocalFileChange implements FileChange {
         }
     }
 
-    /** Syncs the bytes of the open files side by side, so that they share the disk's journal commits. */
+    /** Syncs the bytes of the open files in parallel, so that they share the disk's journal commits. */
     private void syncOpenFiles() throws StorageException {
         node.scheduler().forEach(open, PendingFile::syncBytes);
         for (PendingFile file : open) {
@@ -158,7 +158,7 @@ final class LocalFileChange implements FileChange {
         return this;
     }
 
-    /** Lets other changes go ahead of this one at the holders. */
+    /** Gives this change's hold requests a lower priority than those of other changes. */
     LocalFileChange partOfTree() {
         isPartOfTree = true;
         return this;
@@ -276,9 +276,12 @@ final class LocalFileChange implements FileChange {
         return done;
     }
 
-    /** Waits until this node and enough other voters hold the bytes, and then submits the change. The others fetch them while this node syncs them. */
+    /**
+     * Replicates the bytes to the write quorum, which includes this node, and then submits the change. The other voters
+     * fetch the bytes while this node fsyncs them.
+     */
     private void propose(Change change, CompletableFuture<List<FileEntry>> done) {
-        // Content that is registered already needs holders too: it may have fewer copies than this change asks for.
+        // Content that is registered already needs holders too: it may have fewer copies than this change requires.
         List<FileToHold> toHold = change.puts().stream()
                 .map(put -> new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()))
                 .toList();
@@ -338,7 +341,7 @@ final class LocalFileChange implements FileChange {
                 publish(change, result, done);
             } else if (result.outcome() == Outcome.EXPIRED
                     && !pending.response().isCompletedExceptionally()) {
-                // On a worker, because this may block until the queue has room.
+                // On a worker, because this may block until the queue has capacity.
                 node.scheduler().executeSoon(() -> propose(change, done));
             } else {
                 // This includes an expired change whose caller already got an OutcomeUnknownException. Its later() then

@@ -41,7 +41,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The files of one group as seen from this node. See {@link FileReplication} for its use.
+ * The {@link FileReplication} implementation of a real node: the files of one group as seen from this node.
  *
  * <p>Thread-safe. {@link #close} also closes the node's writer and scheduler.
  */
@@ -52,7 +52,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private final LocalNode node;
     private final NodeLog log;
-    /** One action for each unfinished call, which ends the call when this node closes. */
+    /** One action for each unfinished call, which fails the call when this node closes. */
     private final Set<Runnable> underWay = ConcurrentHashMap.newKeySet();
 
     private volatile boolean closed;
@@ -123,7 +123,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
                 .toList();
     }
 
-    /** Adds the operations to a change. */
+    /** A callback that adds the operations to a change. */
     @FunctionalInterface
     private interface Filling {
         void fill(FileChange change) throws IOException, StorageException, InterruptedException;
@@ -171,7 +171,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         }
     }
 
-    /** Makes sure that {@code future} ends, even if this node is closed. */
+    /** Registers {@code future}, so that it fails if this node is closed before it completes. */
     void track(String what, CompletableFuture<?> future) {
         Runnable end = () -> future.completeExceptionally(
                 new OutcomeUnknownException("this node was closed: " + what, new CompletableFuture<>()));
@@ -225,8 +225,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     }
 
     /**
-     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect. Every
-     * change of the voters begins with this call. Blocks.
+     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect.
+     * Every change of the voters begins with this call. Blocks.
      *
      * @return a log index that this node has applied and that includes the end of the round
      */

@@ -19,10 +19,10 @@ import java.util.concurrent.Executor;
  * @param files this node's disk
  * @param puller publishes registered files
  * @param writer writes changes into the log
- * @param holders makes other nodes hold the bytes of new files
+ * @param holders replicates new files to a quorum before the commit
  * @param copies default number of voters that hold a file before it is registered; 0: a majority
  * @param scheduler its workers copy and hash files, and do nothing else
- * @param application runs the application's callbacks on our futures. Callbacks may block. Never refuses a task
+ * @param application runs the application's callbacks on our futures. Callbacks may block. Never rejects a task
  * @param clock provides the creation time of files
  */
 public record LocalNode(
@@ -36,7 +36,7 @@ public record LocalNode(
         Scheduler scheduler,
         Executor application,
         InstantSource clock) {
-    /** Workers that copy and hash the files that are put here. They may block until the writer's queue has room. */
+    /** Workers that copy and hash the files that are put here. They may block until the writer's queue has capacity. */
     public static final int WORKERS = 4;
 
     public LocalNode {
@@ -52,8 +52,8 @@ public record LocalNode(
     }
 
     /**
-     * Returns a future for the application that follows {@code ours}. The application's callbacks never run on our threads. If
-     * the application completes the returned future, {@code ours} is cancelled.
+     * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the
+     * plugin's own workers. If the application completes the returned future, {@code ours} is cancelled.
      */
     <T> CompletableFuture<T> handOver(CompletableFuture<T> ours) {
         CompletableFuture<T> theirs = new CompletableFuture<>();

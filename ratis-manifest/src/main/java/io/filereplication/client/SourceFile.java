@@ -8,16 +8,16 @@ import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 
 /**
- * The source of a put, as it was before the first byte was read. If another program changes the source during the read, the copy
- * may have only a part of it, so it must not be registered.
+ * The attributes of a put's source file before the first byte was read. If another program modifies the source during
+ * the read, the copy may be inconsistent and must not be registered.
  *
  * @param path may be a symbolic link
- * @param identity device, inode, size and modification time, such as
- *     {@code (dev=801,ino=1835023) 5000000 2026-11-22T08:15:30.123456789Z}; empty for a pipe or a device, which cannot be compared
- * @param sizeBytes 0 also for files that the kernel makes when they are read, such as those in /proc
+ * @param identity device, inode, size and modification time, such as {@code (dev=801,ino=1835023) 5000000
+ *     2026-11-22T08:15:30.123456789Z}; empty for a pipe or a device, which cannot be compared
+ * @param sizeBytes 0 also for files that the kernel generates when they are read, such as those in /proc
  */
 public record SourceFile(Path path, String identity, long sizeBytes) {
-    /** Looks at the file at {@code path}. To make sure that the open file is not an older one, open the file first. */
+    /** Stats the file at {@code path}. To make sure that the open file is not an older one, open the file first. */
     public static SourceFile stat(Path path) throws IOException {
         BasicFileAttributes found = Files.readAttributes(path, BasicFileAttributes.class);
         return found.isRegularFile()
@@ -27,10 +27,11 @@ public record SourceFile(Path path, String identity, long sizeBytes) {
     }
 
     /**
-     * Call this after the last byte was read. A deleted file is no failure: an open file keeps its bytes, and there is nothing left
-     * that could be put again.
+     * Call this after the last byte was read. A deleted file is not an error: an open file keeps its bytes, and there
+     * is nothing left that could be put again.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file was cut, extended, overwritten or replaced
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file was truncated, extended,
+     *     overwritten or replaced
      */
     public void requireUnchanged(long bytesRead) throws IOException, StorageException {
         if (identity.isEmpty()) {

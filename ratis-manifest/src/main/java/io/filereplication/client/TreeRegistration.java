@@ -17,8 +17,8 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file is
- * registered or fails alone. Thread-safe.
+ * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but
+ * each file succeeds or fails independently. Thread-safe.
  */
 final class TreeRegistration {
     /** Maximum number of files in a batch. */
@@ -121,7 +121,7 @@ final class TreeRegistration {
         TreeResult summary;
         synchronized (this) {
             if (running == 1 && !batches.isEmpty() && !done.isDone()) {
-                // Another batch has put files back after this one looked for more.
+                // Another batch has requeued files after this one found the queue empty.
                 scheduler.executeSoon(this::next);
                 return;
             }

@@ -37,14 +37,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes this node's changes into the group's log, each exactly once, and reports the results to the callers.
+ * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
- * <p>One log entry is in flight at a time. Changes that are submitted meanwhile share the next entry. The writer sends the same
- * bytes again until this node's own manifest shows the result. So a caller that has an answer can read its own write on this
- * node.
+ * <p>One log entry is in flight at a time. Changes that are submitted meanwhile share the next entry. The writer sends
+ * the same bytes again until this node's own manifest shows the result. A caller that has a response therefore reads
+ * its own write on this node.
  *
  * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers.
- * {@link #submit} blocks only while the queue is full. {@link WriterSession} has the rules, and this class has the queue.
+ * {@link #submit} blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class
+ * the queue.
  */
 @SuppressWarnings("ReferenceEquality") // Compares log entries by identity.
 public final class Writer implements AutoCloseable {
@@ -80,7 +81,7 @@ public final class Writer implements AutoCloseable {
     private List<Call> inFlight = List.of();
     /** True while a worker sends or is about to send. */
     private boolean sending;
-    /** The worker that waits for the log, or null. */
+    /** The worker that waits for the leader's reply, or null. */
     private @Nullable Thread sender;
     /** The entry that will be sent again after {@link #pause}, or null. */
     private @Nullable ByteString sent;
@@ -94,7 +95,7 @@ public final class Writer implements AutoCloseable {
     private boolean closed;
     private boolean expiring;
 
-    /** The way into the Raft log. */
+    /** Appends entries to the Raft log. */
     @FunctionalInterface
     public interface Log {
         /**
@@ -130,8 +131,9 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when the session is open and its opening is applied here. The manifest then shows everything that was committed
-     * before this process began. Log entries of earlier processes of this node can no longer take effect.
+     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows
+     * everything that was committed before this process began. Log entries of earlier processes of this node can no
+     * longer take effect.
      */
     public CompletableFuture<Void> opened() {
         return opened;
@@ -153,7 +155,7 @@ public final class Writer implements AutoCloseable {
     /**
      * Submits one change. Blocks while the queue is full.
      *
-     * @return a call whose {@link Pending#response()} completes within the time-out
+     * @return a call whose {@link Pending#response()} completes within the timeout
      */
     public Pending submit(Change change) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
@@ -176,8 +178,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when this node has applied everything that was committed before this call. For this, the writer sends an entry
-     * after the call and waits until it is applied here.
+     * Completes when this node has applied everything that was committed before this call. As a read barrier, the
+     * writer sends an entry after the call and waits until it is applied here.
      */
     public CompletableFuture<Void> awaitCurrent() {
         return add(new Call(null, null, 0, 0)).response().thenApply(done -> null);
@@ -206,14 +208,17 @@ public final class Writer implements AutoCloseable {
         }
 
         /**
-         * The result for the caller, within the time-out. Fails with {@link ChangeRefusedException} if the change has no effect,
-         * and with {@link OutcomeUnknownException} if the outcome is not known yet.
+         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no
+         * effect, and with {@link OutcomeUnknownException} if the outcome is not known yet.
          */
         public CompletableFuture<ChangeResult> response() {
             return response;
         }
 
-        /** The final outcome, without a time-out. Fails only with {@link ChangeRefusedException}. Never completes if this process ends first. */
+        /**
+         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this
+         * process ends first.
+         */
         public CompletableFuture<ChangeResult> decided() {
             return decided;
         }
@@ -295,13 +300,13 @@ public final class Writer implements AutoCloseable {
         return call.pending;
     }
 
-    /** Blocks until the queue has room for {@code call}. Returns false after the time-out. */
+    /** Blocks until the queue has capacity for {@code call}. Returns false after the timeout. */
     private boolean awaitCapacity(Call call) throws InterruptedException {
         if (closed || session.isReplaced() || hasCapacity(call)) {
             return true;
         }
         if (manifest.isAnnouncing()) {
-            // Only this thread can make room, so waiting is useless.
+            // This is the apply thread. Only it can drain the queue, so waiting is useless.
             return false;
         }
         long end = scheduler.nanoTime() + settings.timeout().toNanos();
@@ -339,7 +344,10 @@ public final class Writer implements AutoCloseable {
                         ChangeRefusedException.Reason.CLOSED, "Node " + self + " is closed", Map.of());
     }
 
-    /** Wakes the callers that wait for room, and starts a worker if there is something to send. Called with the lock held. */
+    /**
+     * Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock
+     * held.
+     */
     private void wake() {
         notifyAll();
         ByteString entry = session.toSend();
@@ -489,9 +497,9 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * The manifest dropped this session to make room for sessions of other nodes. This manifest has shown every result of the
-     * session, unless it was just replaced by a snapshot. So the entry in flight had no effect, and its changes go into the next
-     * session.
+     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of
+     * the session, unless it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no
+     * effect, and its changes are requeued for the next session.
      */
     private void lost() {
         if (manifest.statistics().firstAppliedIndexAfterLoad() >= 0) {
@@ -608,7 +616,7 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    /** Answers the calls whose time is over. The entry in flight stays in flight. */
+    /** Fails the calls that have timed out. The entry in flight stays in flight. */
     private synchronized void expire() {
         long now = scheduler.nanoTime();
         String time = settings.timeout().toMillis() + " ms";
@@ -656,7 +664,10 @@ public final class Writer implements AutoCloseable {
         return new ClientNumbers(proposals.sum(), failures.sum(), awaitingReply, latency.counts());
     }
 
-    /** Refuses the queued calls, and answers the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does not wait for the log. */
+    /**
+     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does
+     * not wait for the log.
+     */
     @Override
     public void close() {
         synchronized (this) {

@@ -10,15 +10,15 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The rules by which a process writes into the log exactly once: which bytes to send now, and what the manifest says about their
- * result. No threads, no I/O, no clock. Not thread-safe.
+ * The client side of the exactly-once session protocol: decides which entry to send, and reads its result from the
+ * manifest. No threads, no I/O, no clock. Not thread-safe.
  *
- * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and repeats the
- * same bytes until the manifest shows the entry's sequence number. If another process owns the session, this process was replaced
- * and writes nothing more.
+ * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and
+ * repeats the same bytes until the manifest shows the entry's sequence number. If another process owns the session,
+ * this process was replaced and writes nothing more.
  */
 final class WriterSession {
-    /** The news in the manifest since the last look. */
+    /** The change of the session since the last {@link #reload}. */
     enum News {
         NONE,
         /** The session is open. Everything that was committed before this process began is applied here. */
@@ -26,8 +26,8 @@ final class WriterSession {
         /** The entry in flight was applied. {@link #outcomes()} has the result. */
         DECIDED,
         /**
-         * The manifest dropped the session to make room for sessions of other nodes. The session alone cannot tell if the entry
-         * in flight was applied before. A new session opens, or is open already.
+         * The manifest evicted the session in favour of other nodes' sessions. The session alone cannot tell if the
+         * entry in flight was applied before. A new session opens, or is open already.
          */
         LOST,
         /** A newer process of this node owns the session. */
@@ -103,7 +103,7 @@ final class WriterSession {
         }
     }
 
-    /** Outcomes of the last decided entry; empty if the entry was refused. */
+    /** Outcomes of the last decided entry; empty if the entry was rejected. */
     ByteString outcomes() {
         return outcomes;
     }

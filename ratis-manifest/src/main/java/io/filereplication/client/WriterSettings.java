@@ -5,10 +5,10 @@ import java.time.Duration;
 /**
  * The limits of a {@link Writer}.
  *
- * @param maxPendingOperations most puts and deletes that are queued or in flight
- * @param maxPendingBytes most bytes that are queued or in flight
- * @param maxEntryBytes most bytes in one log entry; Ratis accepts 4 MB
- * @param timeout a call ends without an answer after this time
+ * @param maxPendingOperations maximum number of puts and deletes that are queued or in flight
+ * @param maxPendingBytes maximum number of bytes that are queued or in flight
+ * @param maxEntryBytes maximum number of bytes in one log entry; Ratis accepts 4 MB
+ * @param timeout a call fails if it has no result after this time
  */
 public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int maxEntryBytes, Duration timeout) {
     /** Ratis's limit for one log entry, less the bytes that Ratis adds. */
@@ -27,7 +27,7 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
         }
     }
 
-    /** At most 100,000 operations and 64 MiB pending, log entries of up to 4 MB, and a time-out of 30 s. */
+    /** At most 100,000 operations and 64 MiB pending, log entries of up to 4 MB, and a timeout of 30 s. */
     public static WriterSettings defaults() {
         return new WriterSettings(100_000, 64L << 20, MAX_ENTRY_BYTES, Duration.ofSeconds(30));
     }
@@ -37,7 +37,7 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
         return new WriterSettings(maxPendingOperations, maxPendingBytes, bytes, timeout);
     }
 
-    /** Returns a copy with another time-out. */
+    /** Returns a copy with another timeout. */
     public WriterSettings withTimeout(Duration time) {
         return new WriterSettings(maxPendingOperations, maxPendingBytes, maxEntryBytes, time);
     }

@@ -23,8 +23,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. After a failure it pauses, each time
- * longer.
+ * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. Backs off exponentially
+ * after failures.
  *
  * <p>The apply thread calls all methods, except {@link #abandon} and {@link #close}.
  */
@@ -100,7 +100,8 @@ final class BackgroundSnapshot implements AutoCloseable {
         if ((before == null || before.isDone()) && manifest.appliedIndex() > newest) {
             Writing last = current;
             if (last != null) {
-                // Abandoned, but its thread has not noticed yet. After the close it writes no more blocks.
+                // The last snapshot was abandoned, but its thread has not noticed yet. After the close it writes no
+                // more blocks.
                 last.snapshot.close();
             }
             Writing next = new Writing(manifest.beginSnapshot(), term);
@@ -217,7 +218,7 @@ final class BackgroundSnapshot implements AutoCloseable {
         return failures.get();
     }
 
-    /** Abandons the current snapshot without waiting for it. */
+    /** Cancels the current snapshot without waiting for it. */
     void abandon() {
         Future<?> now = running;
         Writing begun = current;

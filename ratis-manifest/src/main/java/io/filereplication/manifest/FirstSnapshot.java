@@ -5,7 +5,7 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.util.UUID;
 
-/** Writes the snapshot with which a recovered group begins. Not for programs. */
+/** Writes the snapshot from which a recovered group starts. Internal: not for applications. */
 public final class FirstSnapshot {
     private FirstSnapshot() {}
 

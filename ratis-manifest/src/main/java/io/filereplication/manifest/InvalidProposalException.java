@@ -2,7 +2,7 @@ package io.filereplication.manifest;
 
 import java.io.IOException;
 
-/** A proposal was refused before it reached the log. It had no effect, and would be refused again. */
+/** A proposal was rejected before it reached the log. It had no effect, and a retry would be rejected too. */
 public final class InvalidProposalException extends IOException {
     private static final long serialVersionUID = 1L;
 

@@ -20,8 +20,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}.
- * The other methods are not for programs.
+ * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link
+ * #isEntry}. The other methods are internal, not for applications.
  *
  * <p>Old and new builds write into the same log. So each entry has the lowest format that can carry its content:
  *
@@ -146,7 +146,7 @@ public final class LogEntries {
         return (version == null ? message : message.setVersion(ManifestCodec.position(version))).build();
     }
 
-    /** Throws {@link IllegalArgumentException} if a field breaks a rule. */
+    /** Throws {@link IllegalArgumentException} if a field is invalid. */
     static Change.Put put(PutProto message) {
         return new Change.Put(
                 ManifestCodec.path(message.getPath()),
@@ -157,7 +157,7 @@ public final class LogEntries {
                 message.hasExpected() ? expected(message.getExpected()) : null);
     }
 
-    /** Throws {@link IllegalArgumentException} if a field breaks a rule. */
+    /** Throws {@link IllegalArgumentException} if a field is invalid. */
     static Change.Delete delete(DeleteProto message) {
         return new Change.Delete(
                 ManifestCodec.path(message.getPath()), message.hasExpected() ? expected(message.getExpected()) : null);
@@ -242,7 +242,9 @@ public final class LogEntries {
         return unknown((Message) expected) || unknown(expected.getVersion());
     }
 
-    /** Returns true if {@code message} itself has a field that this build does not know. Does not look into nested messages. */
+    /**
+     * Returns true if {@code message} itself has a field that this build does not know. Does not check nested messages.
+     */
     static boolean unknown(Message message) {
         return !message.getUnknownFields().asMap().isEmpty();
     }

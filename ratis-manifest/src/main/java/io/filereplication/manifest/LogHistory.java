@@ -7,8 +7,9 @@ import org.apache.ratis.server.raftlog.RaftLogIOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds the history to which a Raft log belongs. Not for programs. A manifest knows its history only after it has applied the first entries. During a
- * start, and until a leader has committed them, the log itself has the answer.
+ * Finds the history to which a Raft log belongs. Internal: not for applications. A manifest knows its history only
+ * after it has applied the first entries. During startup, and until a leader has committed them, the history must be
+ * read from the log.
  */
 public final class LogHistory {
     /** A history begins with the first session, so entries after these do not matter. Bounds the reads of a long log without sessions. */
@@ -18,7 +19,7 @@ public final class LogHistory {
 
     /** Returns the history that the log has if its entries up to {@code last} are committed, or null. May read the disk. */
     public static @Nullable UUID upTo(long last, Manifest manifest, RaftLog log) {
-        // Must be read before the history: then no later entry is left out.
+        // Read the index before the history, so that no entry that is applied in between is skipped.
         long applied = manifest.appliedIndex();
         UUID history = manifest.history();
         long first = applied + 1;

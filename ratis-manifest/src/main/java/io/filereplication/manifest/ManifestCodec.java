@@ -19,7 +19,10 @@ import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
 
-/** Converts values of the manifest to protobuf messages and back. Not for programs. A field out of range throws an {@link IllegalArgumentException}. */
+/**
+ * Converts values of the manifest to protobuf messages and back. Internal: not for applications. A field out of range
+ * throws an {@link IllegalArgumentException}.
+ */
 public final class ManifestCodec {
     private ManifestCodec() {}
 
@@ -74,7 +77,7 @@ public final class ManifestCodec {
         return messages;
     }
 
-    /** Converts an entry to the message that snapshots and answers contain. */
+    /** Converts an entry to the message that snapshots and responses contain. */
     public static EntryProto message(FileEntry entry) {
         return EntryProto.newBuilder()
                 .setPath(bytes(entry.path()))

@@ -101,7 +101,7 @@ final class ManifestState {
         sessions.put(session.node(), session);
     }
 
-    /** Returns the node that wrote {@code entry}, or null if its name breaks a rule. */
+    /** Returns the node that wrote {@code entry}, or null if its name is invalid. */
     @Nullable
     NodeId writerOf(LogEntryProto entry) {
         try {
@@ -139,7 +139,7 @@ final class ManifestState {
         Reader reader = new Reader();
         readers.add(reader);
         try {
-            // Keep this order: every log entry after the index begins later, and so finds the reader.
+            // Keep this order: every log entry after the index is applied later, and so sees the registered reader.
             long applied = appliedIndex;
             long begun = begunIndex;
             long index = Math.max(applied, begun);

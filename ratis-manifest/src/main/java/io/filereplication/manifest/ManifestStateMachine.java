@@ -39,35 +39,35 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Not for programs, which get it
- * from {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state machine for each
- * group, through its {@code StateMachine.Registry}. State machines share nothing.
+ * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Applications do not create
+ * it, but get it from {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state
+ * machine for each group, through its {@code StateMachine.Registry}. State machines share nothing.
  *
  * <p><b>Threads:</b> entries, snapshots and reloads come on the group's updater thread. Proposals, {@link #pause} and
- * configurations come on threads of the server, sometimes under its locks. Questions of members come on any thread. Only
- * {@link #initialize}, {@link #reinitialize} and {@link #pause} wait for a disk.
+ * configurations come on threads of the server, sometimes under its locks. Queries from members arrive on any thread.
+ * Only {@link #initialize}, {@link #reinitialize} and {@link #pause} wait for a disk.
  *
- * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after every restart.
- * A refused change is an outcome in the manifest, and its reply succeeds. If this build does not understand an entry, the
- * manifest stops before it. That entry and all later ones fail for their proposers, and no later snapshot is taken. The server
- * keeps serving files until somebody upgrades it.
+ * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after
+ * every restart. A rejected change is an outcome in the manifest, and its reply succeeds. If this build does not
+ * understand an entry, the manifest stops before it. That entry and all later ones fail for their proposers, and no
+ * later snapshot is taken. The server keeps serving files until it is upgraded.
  *
  * <p><b>This class relies on the behaviour of Ratis 3.3.0:</b>
  *
  * <ul>
- *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole state machine
- * directory, and this object stays in use.
+ *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole
+ *       state machine directory, and this object stays in use.
  *   <li>{@code pause} must change the life cycle to PAUSED, and {@code reinitialize} back to RUNNING.
- *   <li>The base class's {@code queryStale} never answers for an index that is not applied yet.
+ *   <li>The base class's {@code queryStale} never completes for an index that is not applied yet.
  * </ul>
  */
 public final class ManifestStateMachine extends BaseStateMachine {
     private static final Logger LOG = LoggerFactory.getLogger(ManifestStateMachine.class);
 
-    /** If an operator asked for a snapshot, log entries wait at most this long for it. */
+    /** While an operator's snapshot is written, committed entries wait at most this long to be applied. */
     private static final Duration BUSY_SNAPSHOT_TIMEOUT = Duration.ofMillis(50);
 
-    /** If an operator asked for a snapshot, an idle node waits at most this long for it. */
+    /** An idle node waits at most this long for a snapshot that an operator requested. */
     private static final Duration IDLE_SNAPSHOT_TIMEOUT = Duration.ofSeconds(10);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
@@ -77,9 +77,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private final BackgroundSnapshot snapshots;
     private final SnapshotFiles files;
     private final AtomicLong installedIndex = new AtomicLong(-1);
-    /** Ratis asks for a snapshot when this many entries were applied since the index that it got last. */
+    /** Ratis calls {@link #takeSnapshot} when this many entries were applied since {@link #reportedIndex}. */
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
-    /** The index that Ratis got last. It must never go back, because Ratis then closes the group on this server. */
+    /**
+     * The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this
+     * server.
+     */
     private volatile long reportedIndex = -1;
 
     private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
@@ -112,14 +115,17 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Sets the function that answers other members' questions, which arrive as stale reads. It is called on threads of Ratis, so
-     * it must not block. It returns nothing for an invalid question.
+     * Sets the handler for requests from other members, which arrive as stale reads. The handler runs on Ratis's
+     * threads, so it must not block. It returns empty for an invalid request.
      */
     public void answerMembers(Function<ByteString, Optional<ByteString>> handler) {
         memberHandler = handler;
     }
 
-    /** Lets the snapshot at the start use the journal's objects for equal entries. Otherwise each entry would be in the heap twice. */
+    /**
+     * Lets the snapshot that is loaded at startup reuse the journal's objects for equal entries. Otherwise each entry
+     * would be in the heap twice.
+     */
     public void shareWith(Iterable<FileEntry> inOrderOfPaths) {
         manifest.shareWith(inOrderOfPaths);
     }
@@ -296,7 +302,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Writes twice as many snapshots as Ratis asks for, so that there are always two when Ratis gets the index of the older one. */
+    /**
+     * Writes twice as many snapshots as Ratis triggers, so that there are always two when Ratis gets the index of the
+     * older one.
+     */
     private void applied(long term, long index) {
         updateLastAppliedTermIndex(term, index);
         if (getLifeCycleState() == LifeCycle.State.RUNNING && manifest.isSettled()) {
@@ -307,12 +316,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /**
      * Returns the index up to which Ratis purges the log, or -1.
      *
-     * <p>If Ratis asks because of the number of entries, this is the index of the older of the two newest snapshots. If the newest
-     * one is damaged, the log still has all entries after the older one. Ratis asks again with the next entries until there is such
-     * an index.
+     * <p>If the auto-trigger threshold caused the call, this is the index of the older of the two newest snapshots. If
+     * the newest one is damaged, the log still has all entries after the older one. Ratis calls again after the next
+     * entries until there is such an index.
      *
-     * <p>If an operator asked for the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator and does not
-     * ask again; see {@link #requested}.
+     * <p>If an operator requested the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator
+     * and does not call again; see {@link #requested}.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -334,8 +343,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Begins a snapshot, and waits for it as long as no client waits for a log entry, and then at most {@link #BUSY_SNAPSHOT_TIMEOUT} longer.
-     * If the snapshot takes more time, returns the index of the previous one.
+     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry,
+     * waits at most {@link #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot.
      */
     private long requested(TermIndex applied) throws IOException {
         snapshots.begin(manifest, applied.getTerm());
@@ -385,7 +394,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
                         "A manifest does not answer linearizable queries: call awaitCurrent() on a node, then read its manifest"));
     }
 
-    /** Answers a question of another member; see {@link #answerMembers}. */
+    /** Handles a request from another member; see {@link #answerMembers}. */
     @Override
     public CompletableFuture<Message> queryStale(Message request, long minIndex) {
         Function<ByteString, Optional<ByteString>> handler = memberHandler;
@@ -437,7 +446,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Waits for the current snapshot, up to a limit. Idempotent. */
+    /** Waits for the current snapshot, with a timeout. Idempotent. */
     @Override
     public void close() {
         manifest.pause();

@@ -1,6 +1,6 @@
 package io.filereplication.manifest;
 
-/** The result of a {@link Change} in the log. Not for programs. */
+/** The result of a {@link Change} in the log. Internal: not for applications. */
 public enum Outcome {
     /** The whole change took effect. */
     DONE(1),

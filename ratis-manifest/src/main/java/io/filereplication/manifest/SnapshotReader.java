@@ -20,8 +20,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Parser;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a snapshot into a new {@link ManifestState}, with one block in memory at a time. The state is returned only after the
- * trailer has proven that everything is right.
+ * Reads a snapshot into a new {@link ManifestState}, with one block in memory at a time. The state is returned only
+ * after the digest and the totals in the trailer were verified.
  */
 final class SnapshotReader {
     private final InputStream in;
@@ -122,7 +122,10 @@ final class SnapshotReader {
                 history.equals(SnapshotWriter.NO_HISTORY) ? null : history);
     }
 
-    /** Refuses a field that this build does not know. Ignoring the field would make this manifest differ from the others. */
+    /**
+     * Rejects the snapshot if it has a field that this build does not know. Ignoring the field would make this manifest
+     * diverge from the others.
+     */
     private void rejectUnknown(Message message) {
         if (LogEntries.unknown(message)) {
             neededFormat = Math.max(neededFormat, supportedFormat + 1);
@@ -140,7 +143,7 @@ final class SnapshotReader {
         }
     }
 
-    /** Returns the present object for an unchanged entry. Otherwise a node would need the heap for two manifests. */
+    /** Returns the existing object for an unchanged entry. Otherwise a node would need the heap for two manifests. */
     private FileEntry shared(FileEntry entry) {
         while (present.hasNext() && (nextPresent == null || nextPresent.path().compareTo(entry.path()) < 0)) {
             nextPresent = present.next();

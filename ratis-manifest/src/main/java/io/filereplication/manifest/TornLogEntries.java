@@ -28,12 +28,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Removes the log entries that were being written when the power was lost. Without this, Ratis 3.3.0 takes them for damaged and
- * does not start.
+ * Truncates the torn log entries that were being written during a power failure. Without this, Ratis 3.3.0 treats them
+ * as corrupt and does not start.
  *
- * <p>Ratis fills the file with zeros ahead of the log. A write that was interrupted leaves some of these zeros: whole sectors. No
- * member has confirmed such an entry or a later one, so they can be removed. An entry that is damaged in another way stays, and
- * Ratis reports it.
+ * <p>Ratis preallocates the segment with zeros, and an interrupted write leaves entire sectors of these zeros. This
+ * node has not acknowledged such an entry or a later one, so they can be removed. An entry that is corrupt in another
+ * way stays, and Ratis reports it.
  */
 public final class TornLogEntries {
     private static final Logger LOG = LoggerFactory.getLogger(TornLogEntries.class);
@@ -46,16 +46,16 @@ public final class TornLogEntries {
     private TornLogEntries() {}
 
     /**
-     * Removes torn entries from the end of a group's log, and makes the others durable, because the process before may have been
-     * killed before its fsync. Also finishes a rename of a log file that the power loss took. Call this in {@code StateMachine.initialize}: Ratis has locked the storage then, and has not read
-     * the log.
+     * Removes torn entries from the end of a group's log, and makes the others durable, because the previous process
+     * may have been killed before its fsync. Also redoes a rename of a log segment that was lost in the power failure.
+     * Call this in {@code StateMachine.initialize}: Ratis has locked the storage then, and has not read the log.
      */
     public static void remove(RaftServer server, RaftStorage storage) throws IOException {
         remove(storage, limit(server), messages(server));
         segments(server, storage).close();
     }
 
-    /** The files of the group's log. */
+    /** The segment files of the group's log. */
     static LogSegments segments(RaftServer server, RaftStorage storage) throws IOException {
         return new LogSegments(storage, limit(server), messages(server));
     }
@@ -114,8 +114,9 @@ public final class TornLogEntries {
     }
 
     /**
-     * Returns true if the entry at {@code start} stops where a sector begins and zeros follow, or if the file ends in the entry's
-     * length. If the length itself is damaged, it can lead to the zeros behind the log. The log rarely ends exactly with a sector.
+     * Returns true if the entry at {@code start} stops where a sector begins and zeros follow, or if the file ends in
+     * the entry's length. If the length itself is damaged, it can lead to the zeros after the end of the log. The log
+     * rarely ends exactly at a sector boundary.
      */
     private static boolean isTorn(FileChannel log, long start) throws IOException {
         if (start >= log.size()) {

@@ -22,17 +22,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Enables a newer log format when every member has understood it for a day. Until then, an operator can return to the older build.
+ * Enables a newer log format after every member has supported it for a day. During this rollback window, an operator
+ * can return to the older build.
  *
- * <p>Every node measures this day, so a new leader does not begin it again. The node writes the begin into a file, so a restart
- * does not begin the day again either:
+ * <p>Every node times the window, so a leader change does not restart it. Each node stores the start time in a file, so
+ * a process restart does not restart the window either:
  *
  * <pre>
  *   2 2026-11-22T10:00:00Z      every member has understood log format 2 since then
  * </pre>
  *
- * <p>The day begins again when a member returns to an older build. A lost file also begins the day again, on this node only. A
- * clock that jumps can make the day longer or shorter, but the log does not depend on the clock.
+ * <p>The window restarts when a member returns to an older build. A lost file also restarts it, on this node only. A
+ * clock jump can make the window longer or shorter, but the log does not depend on the clock.
  *
  * <p>Only one thread at a time may call {@link #poll}. {@link #enableNow} is thread-safe.
  */
@@ -60,7 +61,7 @@ public final class FormatUpgrade {
      * Creates the upgrade.
      *
      * @param newestFormat the newest log format that this build understands
-     * @param file where this node writes the begin of the day; its directory must exist
+     * @param file where this node stores the start of the rollback window; its directory must exist
      */
     public FormatUpgrade(
             Manifest manifest,
@@ -79,7 +80,10 @@ public final class FormatUpgrade {
         this.log = log;
     }
 
-    /** Looks at the members' sessions. Each node calls this every few seconds. A leader also enables the format if it is time. */
+    /**
+     * Checks the formats in the members' sessions. Each node calls this every few seconds. A leader also enables the
+     * format when the rollback window is over.
+     */
     public void poll(boolean isLeader) throws IOException {
         // Before the session is open, the manifest may show members as they were in the past.
         if (!writer.opened().isDone()) {
@@ -101,7 +105,9 @@ public final class FormatUpgrade {
         }
     }
 
-    /** Returns true if every member has understood {@code format} for a day. Begins the day if necessary. */
+    /**
+     * Returns true if every member has understood {@code format} for a day. Starts the rollback window if necessary.
+     */
     private boolean isOver(int format) throws IOException {
         Instant now = clock.instant();
         Begun day = begun();

@@ -39,7 +39,7 @@ public final class LeaderDuties {
         void to(NodeId successor) throws IOException;
     }
 
-    /** Creates the duties. They run from {@link #begin} until {@code scheduler} is closed. */
+    /** Creates the periodic task, which runs from {@link #begin} until {@code scheduler} is closed. */
     public LeaderDuties(
             Manifest manifest,
             BooleanSupplier isLeader,

@@ -17,18 +17,21 @@ import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Appends whole chunks to a file with direct I/O, while the caller hashes the next chunk. Used by one thread at a time.
+ * Appends full chunks to a file with direct I/O, while the caller hashes the next chunk. Used by one thread at a time.
  *
- * <p>Direct I/O needs no memory of the page cache. That saves the receiver up to half of its processor time, and a node that catches up does
- * not push the application's files out of the cache.
+ * <p>Direct I/O bypasses the page cache. That saves the receiver up to half of its CPU time, and a node that catches up
+ * does not push the application's files out of the cache.
  *
- * <p>One write is under way at a time, and chunks that come meanwhile leave together. No write begins unless the previous one has succeeded,
- * so the file never has a gap.
+ * <p>One write is in flight at a time, and chunks that arrive meanwhile are batched into the next write. A write starts
+ * only after the previous one has succeeded, so the file never has a hole.
  */
 final class DirectAppends {
-    /** The page cache gets this much of each file, so small files are read from memory at once. */
+    /**
+     * The first bytes of each file, up to this offset, go through the page cache, so that small files can be read back
+     * from memory.
+     */
     static final long FIRST_POSITION = 4L << 20;
-    /** The number of files in this JVM that are written in this way at once. Further files use the page cache. */
+    /** Maximum number of files in this JVM that use direct I/O concurrently. Further files use the page cache. */
     static final int MAX_FILES = 4;
 
     private static final int CHUNK_BYTES = PrefixDigests.CHUNK_BYTES;
@@ -38,7 +41,7 @@ final class DirectAppends {
 
     private static final @Nullable OpenOption DIRECT = directOption();
     private static final Semaphore PERMITS = new Semaphore(MAX_FILES);
-    /** Memory for two buffers each. It is used again, because only a garbage collection would free it. */
+    /** Pooled direct memory, two buffers per element. Pooled because only a garbage collection would free it. */
     private static final Queue<ByteBuffer> SPARE = new ConcurrentLinkedQueue<>();
 
     private final AsynchronousFileChannel channel;
@@ -72,7 +75,9 @@ final class DirectAppends {
         return DIRECT != null && (fileSystemType.equals("ext4") || fileSystemType.equals("xfs"));
     }
 
-    /** Returns true if {@code bytes} at {@code position} are a whole chunk that the page cache should not get. */
+    /**
+     * Returns true if the write of {@code bytes} at {@code position} is a full chunk that should bypass the page cache.
+     */
     static boolean isFor(long position, long bytes) {
         return position >= FIRST_POSITION && position % CHUNK_BYTES == 0 && bytes == CHUNK_BYTES;
     }
@@ -109,7 +114,7 @@ final class DirectAppends {
         PERMITS.release();
     }
 
-    /** The file has all bytes before this position. */
+    /** All bytes before this offset have been written to the file. */
     long writtenLength() {
         return writtenLength;
     }
@@ -170,7 +175,8 @@ final class DirectAppends {
     }
 
     /**
-     * Writes the remaining chunks and closes the file. An interrupt does not end the call. Must be called exactly once.
+     * Writes the remaining chunks and closes the file. An interrupt does not abort the call. Must be called exactly
+     * once.
      *
      * @throws IOException if any chunk could not be written; see {@link #writtenLength()}
      */

@@ -9,20 +9,23 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real implementation. The
- * tests have a fake that loses everything that was not fsynced.
+ * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real
+ * implementation. The tests have a fake that loses everything that was not fsynced.
  *
- * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic link at the
- * end of a name is never followed.
+ * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic
+ * link at the end of a name is never followed.
  *
- * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make a name
- * durable, sync its directory.
+ * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make
+ * a name (a directory entry) durable, sync its directory.
  *
- * <p><b>Threads:</b> thread-safe. Every method does I/O. An interrupt ends only reads and writes, with
- * {@link StorageException.Kind#INTERRUPTED}.
+ * <p><b>Threads:</b> thread-safe. Every method does I/O. An interrupt aborts only reads and writes, with {@link
+ * StorageException.Kind#INTERRUPTED}.
  */
 public interface Disk extends AutoCloseable {
-    /** Returns the attributes of the object with this name, or null if there is none. */
+    /**
+     * Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if
+     * there is none.
+     */
     @Nullable
     Seen stat(String name) throws StorageException;
 
@@ -31,27 +34,33 @@ public interface Disk extends AutoCloseable {
         return stat(name) == null;
     }
 
-    /** Returns false if no file has this name. Even cheaper than {@link #isFree}, but overlooks a symbolic link without a target. */
+    /**
+     * Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link.
+     */
     default boolean mayBeFile(String name) throws StorageException {
         return !isFree(name);
     }
 
     /**
-     * Checks that files can be created, replaced and deleted at this name. Leaves no trace, so that a change of several files can be checked
-     * before it begins.
+     * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of
+     * several files can be checked before it begins.
      *
-     * @param writable the directories that have passed this check for the same change; the call adds its own
+     * @param writable the directories that have passed this check for the same change; the call adds the directory of
+     *     {@code name}
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if only an operator can make this possible
      */
     default void requireChangeable(String name, Set<String> writable) throws StorageException {}
 
-    /** Returns true if the file has a second name (hard link). */
+    /** Returns true if the file has more than one hard link. */
     boolean hasSecondName(String name) throws StorageException;
 
     /** Returns the names in a directory without their path, in no order. Empty if the directory does not exist. */
     List<String> list(String directory) throws StorageException;
 
-    /** Opens a file for reading, or returns null if there is none. The reader keeps showing the same file if the name later refers to another one. */
+    /**
+     * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is
+     * later renamed or replaced.
+     */
     @Nullable
     Reader read(String name) throws StorageException;
 
@@ -59,9 +68,10 @@ public interface Disk extends AutoCloseable {
     Writer write(String name) throws StorageException;
 
     /**
-     * Gives the file a second name, which must be free.
+     * Creates the hard link {@code other}, which must not exist, to the file {@code name}.
      *
-     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the file system has no hard links
+     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the
+     *     file system has no hard links
      */
     void link(String name, String other) throws StorageException;
 
@@ -81,7 +91,7 @@ public interface Disk extends AutoCloseable {
     /** Deletes a file or an empty directory. Returns false if it does not exist or is a directory with content. */
     boolean delete(String name) throws StorageException;
 
-    /** Deletes the leftovers of a failure. */
+    /** Deletes a file that a failed operation left behind. An error is added to {@code failure} as suppressed. */
     default void deleteAfter(StorageException failure, String name) {
         try {
             delete(name);
@@ -94,16 +104,16 @@ public interface Disk extends AutoCloseable {
     void makeDirectory(String name) throws StorageException;
 
     /**
-     * Makes the bytes of a file, or the names in a directory, durable. An interrupt does not end the call.
+     * Makes the bytes of a file, or the names in a directory, durable. An interrupt does not abort the call.
      *
-     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk: reads
-     * still return all bytes, and a second sync would wrongly succeed.
+     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk:
+     * reads still return all bytes, and a second sync would wrongly succeed.
      */
     void sync(String name) throws StorageException;
 
     /**
-     * Like {@link #sync}, but may forget the modification time of the file. That saves the file system a write to its own journal, unless the
-     * file has grown.
+     * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to
+     * the file system's journal, unless the file has grown.
      */
     default void syncBytes(String name) throws StorageException {
         sync(name);
@@ -116,7 +126,7 @@ public interface Disk extends AutoCloseable {
     @Override
     void close();
 
-    /** The kind and attributes of the object behind a name. The stamp is meaningful only for files. */
+    /** The result of {@link Disk#stat}: a file type and attributes. The stamp is meaningful only for regular files. */
     record Seen(Kind kind, FileStamp stamp) {
         public boolean isFile() {
             return kind == Kind.FILE;
@@ -155,9 +165,11 @@ public interface Disk extends AutoCloseable {
         void write(ByteBuffer bytes, long position) throws StorageException;
 
         /**
-         * Like {@link #write} of each part at the end of the file. One write of a whole chunk costs ext4 half as much as writes of its parts.
+         * Like {@link #write} of each part at the end of the file. One write of a full chunk costs ext4 half as much as
+         * writes of its parts.
          *
-         * <p>The write may still be under way on return. If it fails then, a later call throws, and {@link #length()} goes back.
+         * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()}
+         * decreases.
          */
         default void append(ByteBuffer... parts) throws StorageException {
             for (ByteBuffer part : parts) {
@@ -165,7 +177,7 @@ public interface Disk extends AutoCloseable {
             }
         }
 
-        /** Cuts the file to {@code length} bytes. */
+        /** Truncates the file to {@code length} bytes. */
         void truncate(long length) throws StorageException;
 
         /**

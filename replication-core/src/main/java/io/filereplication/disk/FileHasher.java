@@ -10,9 +10,12 @@ import java.time.Duration;
 import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;
 
-/** Hashes files. Waits before it hashes a file that was modified just now, because another change could have the same modification time. */
+/**
+ * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second
+ * modification in that tick would leave the modification time unchanged.
+ */
 public final class FileHasher {
-    /** Resolution of modification times. Two changes within this time may look the same. */
+    /** Resolution of modification times. Two changes within this time may get the same timestamp. */
     private static final Duration CLOCK_TICK = Duration.ofMillis(20);
 
     private static final int READ_BYTES = 256 << 10;

@@ -12,7 +12,7 @@ import java.nio.file.Path;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
-/** Checks a storage root at the start. Each failed check throws an error with one sentence about the reason. */
+/** Validates a storage root at startup. A failed check throws an exception that gives the reason in one sentence. */
 final class LocalChecks {
     /** Maximum length of a path on Linux ({@code PATH_MAX}) in bytes, including the terminating zero. */
     static final int PLATFORM_PATH_BYTES = 4_096;

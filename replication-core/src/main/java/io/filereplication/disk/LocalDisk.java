@@ -38,10 +38,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory on a Unix file system.
+ * The {@link Disk} implementation for a directory on a Unix file system.
  *
- * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting missing
- * files or writing to the wrong disk.
+ * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting
+ * missing files or writing to the wrong disk.
  */
 public final class LocalDisk implements Disk {
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
@@ -57,7 +57,7 @@ public final class LocalDisk implements Disk {
     private static final Set<OpenOption> WRITING = writing(StandardOpenOption.CREATE);
     private static final Set<OpenOption> CREATING = writing(StandardOpenOption.CREATE_NEW);
 
-    /** Characters in a name, or at its end, that some file systems refuse. */
+    /** Characters in a name, or at its end, that some file systems reject. */
     private static final Pattern UNUSUAL = Pattern.compile("[\"*:<>?|]|[. ](/|$)");
 
     private final Path root;
@@ -145,8 +145,9 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the attributes, it throws
-     * no exception then, which would take five times as long. Unlike {@link Files#exists}, it sees a symbolic link without a target.
+     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the
+     * attributes, it throws no exception then, which would take five times as long. Unlike {@link Files#exists}, it
+     * sees a dangling symbolic link.
      */
     @Override
     public boolean isFree(String name) {
@@ -168,7 +169,8 @@ public final class LocalDisk implements Disk {
         }
         if (UNUSUAL.matcher(name).find() && isFree(name)) {
             for (String segment : name.split("/", -1)) {
-                // An ordinary segment may be the name of a digest file, which must stay.
+                // Probe only unusual segments: an ordinary one may be the name of a digest file, which the probe would
+                // delete.
                 if (UNUSUAL.matcher(segment).find()) {
                     tryName(segment);
                 }
@@ -275,7 +277,7 @@ public final class LocalDisk implements Disk {
             FileChannel channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
             Seen seen = null;
             try {
-                // Read the attributes after opening. If they match a known file, the channel shows that file.
+                // Stat after the open: if the attributes match a known file, the channel refers to that file.
                 seen = seen(path);
             } finally {
                 if (seen == null) {
@@ -304,7 +306,7 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    /** Most files are new and need no question for their length. This one exists. */
+    /** Opens an existing file. Only this rare case has to read the file's length. */
     private Writer writeAgain(String name, Path path) throws StorageException {
         try {
             FileChannel channel = FileChannel.open(path, WRITING);
@@ -388,7 +390,10 @@ public final class LocalDisk implements Disk {
                 cause);
     }
 
-    /** Only the message tells of exhausted inodes and quotas. It depends on the locale, so the free space is checked too. */
+    /**
+     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free
+     * space is checked too.
+     */
     private static boolean isFull(Path target, IOException failure) {
         String reason = reason(failure);
         try {
@@ -555,7 +560,7 @@ public final class LocalDisk implements Disk {
         private final Path path;
         private final FileChannel channel;
         private long length;
-        /** Has the latest chunks, which may not be in the file yet. */
+        /** Buffers the latest chunks, which may not have been written yet. */
         private @Nullable DirectAppends direct;
 
         private boolean mayBeDirect = DirectAppends.isUsefulOn(store.type());
@@ -638,7 +643,10 @@ public final class LocalDisk implements Disk {
             }
         }
 
-        /** Waits until the file has all appended chunks. If one has failed, the length is that of the bytes before it. */
+        /**
+         * Waits until all appended chunks are written. If a write has failed, resets the length to the offset of that
+         * write.
+         */
         private void endDirect() throws StorageException {
             DirectAppends ending = direct;
             direct = null;

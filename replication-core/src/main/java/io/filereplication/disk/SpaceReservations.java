@@ -4,11 +4,11 @@ import io.filereplication.StorageException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps a part of the disk free. Space is reserved before a file is written, and reserved bytes count as used. Thread-safe. The
- * disk's free space is read outside the lock.
+ * Reserves disk space before a file is written, so that a minimum of free space remains. Reserved bytes count as used.
+ * Thread-safe. The free space is queried outside the lock.
  */
 public final class SpaceReservations {
-    /** Maximum number of bytes that stay free. */
+    /** Upper bound of the space that must stay free, in bytes. */
     static final long RESERVE_BYTES = 1L << 30;
     /** Maximum fraction (1/20) of the disk that stays free. The smaller of the two limits applies. */
     public static final long RESERVE_PART = 20;
@@ -88,7 +88,7 @@ public final class SpaceReservations {
         }
     }
 
-    /** Reserves {@code bytes} and returns null, or returns the reason for a refusal. */
+    /** Reserves {@code bytes} and returns null, or returns an error message if there is too little free space. */
     private @Nullable String shortage(long bytes) throws StorageException {
         Disk.Space space = disk.space();
         long reserve = reserve(space);
@@ -126,7 +126,7 @@ public final class SpaceReservations {
             give(bytes);
         }
 
-        /** Grows until {@code bytes} are left. */
+        /** Grows the reservation until its unused space is at least {@code bytes}. */
         public void require(long bytes) throws StorageException {
             grow(bytes - left);
         }

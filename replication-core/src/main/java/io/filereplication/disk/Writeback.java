@@ -10,11 +10,12 @@ import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Opens new files for writing, and syncs a large file in the background while it grows, so that little is left to do at its end. Thread-safe.
+ * Opens new files for writing, and fsyncs a large file in the background while it grows, so that the final fsync is
+ * short. Thread-safe.
  *
- * <p>After a failed fsync, the disk lacks bytes that can still be read, and no later fsync reports that. So one failure makes the whole file
- * useless: further writes fail, and the file is deleted when it is closed. If the process ends before that, the next process writes the
- * bytes again that it reads.
+ * <p>After a failed fsync, the disk lacks bytes that can still be read, and no later fsync reports that. One failure
+ * therefore invalidates the file: further writes fail, and the file is deleted when it is closed. If the process exits
+ * before that, the next process rewrites the bytes that it reads.
  */
 public final class Writeback {
     /** A file is synced each time after this number of bytes. */
@@ -23,7 +24,7 @@ public final class Writeback {
     private final Disk disk;
     private final Scheduler scheduler;
     private final long syncBytes;
-    /** Files whose last fsync may have failed: those of an earlier process, and those that the disk refused to delete. */
+    /** Files whose last fsync may have failed: those of an earlier process, and those that could not be deleted. */
     private final Set<String> doubted = ConcurrentHashMap.newKeySet();
     /** True while any file is synced in the background. Other files try again at their next write, so one thread is enough. */
     private final AtomicBoolean isBusy = new AtomicBoolean();
@@ -76,7 +77,8 @@ public final class Writeback {
             int begin = target.position();
             int count = out.read(target, position);
             if (count > 0 && position < doubtedBytes) {
-                // A sync writes only what changed since the last one, also if that one failed.
+                // Rewrite the bytes: an fsync flushes only pages that were dirtied since the previous fsync, even if
+                // that one failed.
                 write(target.duplicate().flip().position(begin), position);
                 if (position <= rewrittenBytes) {
                     rewrittenBytes = Math.max(rewrittenBytes, position + count);

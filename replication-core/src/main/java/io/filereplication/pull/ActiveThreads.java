@@ -8,14 +8,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The threads that currently work for one puller. The scheduler also has other users, so {@link #close} interrupts only these threads and
- * waits for them. Thread-safe.
+ * Tracks the threads that are running tasks of one puller. The scheduler is shared, so {@link #close} interrupts and
+ * awaits only these threads. Thread-safe.
  */
 final class ActiveThreads {
     private static final Logger LOG = LoggerFactory.getLogger(ActiveThreads.class);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(2);
 
-    /** Work that an interrupt ends. */
+    /** An interruptible task. */
     @FunctionalInterface
     interface Body {
         void run() throws InterruptedException;
@@ -23,7 +23,10 @@ final class ActiveThreads {
 
     private final String owner;
     private final Scheduler scheduler;
-    /** How often each thread has entered. A simulation runs other tasks inside a sleeping one, so a thread may enter several times. */
+    /**
+     * The reentry count of each thread. A simulation runs other tasks inside a sleeping one, so a thread may enter
+     * several times.
+     */
     private final Map<Thread, Integer> depths = new LinkedHashMap<>();
 
     private boolean closed;
@@ -33,7 +36,7 @@ final class ActiveThreads {
         this.scheduler = scheduler;
     }
 
-    /** Runs {@code body} on this thread, unless closed. An interrupt ends {@code body} and is not passed on. */
+    /** Runs {@code body} on this thread, unless closed. An interrupt aborts {@code body} and is not propagated. */
     void run(Body body) {
         if (!enter()) {
             return;
@@ -61,7 +64,7 @@ final class ActiveThreads {
         }
     }
 
-    /** Admits no more work, interrupts the running threads and waits for them, except for the calling thread. */
+    /** Rejects further work, interrupts the running threads and waits for them, except for the calling thread. */
     void close(Duration timeout) {
         Thread self = Thread.currentThread();
         synchronized (this) {
@@ -79,8 +82,8 @@ final class ActiveThreads {
                     LOG.warn("{}: {} workers are still running {} after close", owner, othersThan(self), timeout);
                     return;
                 }
-                // This sleeps in the scheduler and not on a monitor: in a simulation, the other threads run only while
-                // this one sleeps there.
+                // Sleep in the scheduler, not on a monitor: a simulation runs the other threads only during such a
+                // sleep.
                 scheduler.sleep(POLL_INTERVAL);
             }
         } catch (InterruptedException e) {

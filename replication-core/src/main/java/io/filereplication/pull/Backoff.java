@@ -3,7 +3,7 @@ package io.filereplication.pull;
 import java.time.Duration;
 import java.util.random.RandomGenerator;
 
-/** Pauses that double up to a limit. With random jitter, the nodes do not retry at the same moment. Thread-safe. */
+/** Exponential backoff with a ceiling. Random jitter keeps the nodes from retrying at the same moment. Thread-safe. */
 final class Backoff {
     private static final int MAX_DOUBLINGS = 40;
 

@@ -21,27 +21,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A scan compares the manifest with the disk, one page at a time. It gives superfluous files to {@link Removals}. It gives missing files to
- * the {@link PullQueue}, with one {@link Search} for small files and one for large files. A scan remembers its position, so it uses
- * no thread while the queue is full. Requests during a scan are merged into one more scan.
+ * Reconciles the disk with the manifest, one page at a time. A scan passes superfluous files to {@link Removals} and
+ * missing files to the {@link PullQueue}, with one {@link Search} for small files and one for large files. A scan keeps
+ * a cursor, so it occupies no thread while the queue is full. Requests during a scan are coalesced into one more scan.
  *
- * <p>After a start or an installed snapshot, the whole difference becomes one change, so readers see the old files until all new ones are
- * here. There are three exceptions: this node has published nothing yet, too many paths differ, or the change takes longer than
- * {@link #CATCH_UP_CHANGE_TIMEOUT}.
+ * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files
+ * until all new ones are here. There are three exceptions: this node has published nothing yet, too many paths differ,
+ * or the change takes longer than {@link #CATCH_UP_CHANGE_TIMEOUT}.
  *
- * <p>A scan begins on request and at intervals. It also begins soon after the queue was full, and some time after a failed pull was dropped
- * from memory.
+ * <p>A scan starts on request and periodically. It also starts soon after the queue was full, and some time after a
+ * failed pull was dropped from memory.
  *
- * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of the queue. Code
- * under the lock of this object therefore never calls the queue.
+ * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of
+ * the queue. Code under the lock of this object therefore never calls the queue.
  */
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
     private static final int PAGE = 256;
     private static final int MAX_STEPS = 30;
-    /** The largest number of paths that change in one step. A node that is further behind shows files one by one. */
+    /** Maximum number of paths in one switch. A node that is further behind publishes files one by one. */
     static final int MAX_CHANGING = 65_536;
-    /** How long a node shows the old files after its start or an installed snapshot. */
+    /**
+     * After a start or an installed snapshot, a node keeps its old files in place for at most this long, and then
+     * publishes files one by one.
+     */
     static final Duration CATCH_UP_CHANGE_TIMEOUT = Duration.ofMinutes(1);
     /** Loading a snapshot or applying a change takes only moments, so this pause does not grow. */
     private static final Duration UNSETTLED_PAUSE = Duration.ofMillis(100);
@@ -89,7 +92,7 @@ final class CatchUpScan {
     private boolean deferred;
 
     private boolean scanning;
-    /** The working time of the last scan. A scan for deferred files starts after a pause of at least this length. */
+    /** The running time of the last scan. A scan for deferred files starts after a pause of at least this length. */
     private long restNanos;
 
     private int repeats;
@@ -144,7 +147,7 @@ final class CatchUpScan {
         this.task = new SerialTask(scheduler, threads, this::step);
     }
 
-    /** This process's writer session is open. Starts the first scan. Never blocks. */
+    /** Starts the first scan. Called when this process's writer session is open. Never blocks. */
     void opened() {
         opened = true;
         request();
@@ -161,8 +164,9 @@ final class CatchUpScan {
     }
 
     /**
-     * Requests a scan, because only the manifest knows some of the missing files. The scan starts after a short pause, which is at least as
-     * long as the last scan took. So a node that is always behind spends at most half of a thread on scans.
+     * Requests a scan, because some missing files did not fit into the queue. The scan starts after a short pause,
+     * which is at least as long as the last scan took. So a node that is always behind spends at most half of a thread
+     * on scans.
      */
     synchronized void requestSoon() {
         deferred = true;
@@ -178,7 +182,10 @@ final class CatchUpScan {
         soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
     }
 
-    /** Requests a scan after a pause, because a failed pull was dropped from memory or a scan broke off. The pause grows each time. */
+    /**
+     * Requests a scan after a pause, because a failed pull was dropped from memory or a scan was aborted. The pause
+     * grows each time.
+     */
     synchronized void requestLater() {
         if (closed || repeat != null) {
             return;
@@ -222,7 +229,7 @@ final class CatchUpScan {
         task.request();
     }
 
-    /** The queue may have room again. Never blocks. */
+    /** Resumes a waiting scan if the queue has capacity again. Never blocks. */
     void queueHasCapacity() {
         for (Search search : searches) {
             if (search.canResume()) {
@@ -231,7 +238,7 @@ final class CatchUpScan {
         }
     }
 
-    /** Adds the numbers of the scans. */
+    /** Adds the statistics of the scans to {@code numbers}. */
     void addTo(Map<PullNumber, Long> numbers) {
         Progress now = progress;
         numbers.put(PullNumber.CATCH_UP_STARTED_AT, now.startedAt());
@@ -267,7 +274,10 @@ final class CatchUpScan {
         }
     }
 
-    /** Returns true if the running scan must give way to the requested one. While no pull may start, only a new scan can find files to remove. */
+    /**
+     * Returns true if the running scan must yield to the requested one. While no pull may start, only a new scan can
+     * find files to remove.
+     */
     private boolean shouldYield() {
         boolean stuck = isWaiting() && queue.isStopped();
         synchronized (this) {
@@ -400,7 +410,7 @@ final class CatchUpScan {
         if (difference.paths().size() > MAX_CHANGING) {
             compared(null);
         } else if (page.isEmpty() && manifest.isMidChange()) {
-            // The difference may have a part of that change, which must not become a step of its own.
+            // The difference may contain part of that change, which must not be published on its own.
             task.requestIn(UNSETTLED_PAUSE);
         } else if (page.isEmpty()) {
             compared(difference);
@@ -441,7 +451,7 @@ final class CatchUpScan {
         }
     }
 
-    /** Returns true if the scan cannot continue until the queue has room. */
+    /** Returns true if the scan cannot continue until the queue has capacity. */
     private boolean isWaiting() {
         return phase == Phase.FINDING_MISSING
                 && searches.stream().allMatch(search -> search.done || search.waitsFor != null);
@@ -469,12 +479,15 @@ final class CatchUpScan {
         }
     }
 
-    /** Reads the manifest in path order, and queues the missing small files or the missing large files. Each kind waits for room alone. */
+    /**
+     * Reads the manifest in path order, and queues the missing small files or the missing large files. Each kind waits
+     * for queue capacity independently.
+     */
     private final class Search {
         private final boolean small;
         private @Nullable FilePath last;
         private boolean done;
-        /** The file for which the queue had no room; null if the search does not wait. */
+        /** The file that did not fit into the queue; null if the search is not waiting. */
         private volatile @Nullable FileEntry waitsFor;
 
         Search(boolean small) {
@@ -487,7 +500,7 @@ final class CatchUpScan {
             waitsFor = null;
         }
 
-        /** Returns true if the search waits and the queue has room now. */
+        /** Returns true if the search waits and the queue has capacity now. */
         boolean canResume() {
             FileEntry next = waitsFor;
             return next != null && queue.isBelowHighWater(next);
@@ -541,7 +554,7 @@ final class CatchUpScan {
             }
         }
 
-        /** Sets the flag first and then checks again, so that room made in between is noticed. */
+        /** Sets the flag first and then checks again, so that a concurrent wakeup is not lost. */
         private void awaitCapacity(FileEntry entry) {
             waitsFor = entry;
             if (queue.isBelowHighWater(entry)) {

@@ -55,7 +55,7 @@ final class Counters {
         Objects.requireNonNull(totals.get(number)).add(amount);
     }
 
-    /** An attempt could use {@code bytes} of earlier attempts. Zero does not count. */
+    /** Counts an attempt that reused {@code bytes} from earlier attempts, unless {@code bytes} is 0. */
     void resumed(long bytes) {
         if (bytes > 0) {
             add(PullNumber.RESUMED);
@@ -114,7 +114,7 @@ final class Counters {
         }
     }
 
-    /** The counters. {@code addGauges} adds the current numbers of other parts. */
+    /** Returns the counters, and the gauges of other parts that {@code addGauges} adds. */
     PullerStats stats(Consumer<Map<PullNumber, Long>> addGauges) {
         Map<PullNumber, Long> numbers = new EnumMap<>(PullNumber.class);
         totals.forEach((number, total) -> numbers.put(number, total.sum()));

@@ -24,11 +24,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Fetches files before they are registered, and promises to hold them until the present round of the manifest is over. So the bytes of a
- * put are on several disks before the file is registered.
+ * Serves hold requests, the receiving side of a write quorum: fetches files before they are registered, and promises to
+ * hold them until the current round of the manifest is over. The bytes of a put are therefore on several disks before
+ * the commit.
  *
- * <p>The bytes come from the member that is about to register the files. It waits for the answer while small files are fetched. Larger
- * files are fetched in the background, and the member asks again.
+ * <p>The bytes come from the member that is about to register the files. That member waits for the response while small
+ * files are fetched. Larger files are fetched in the background, and the member polls by repeating its request.
  *
  * <p>Thread-safe.
  */
@@ -49,7 +50,7 @@ final class EarlyFetch {
     private final PullAttempt.Context attemptContext;
     /** Larger files that are being fetched. */
     private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
-    /** Larger files whose last fetch found no room, until the member asks again. */
+    /** Larger files whose last fetch failed for lack of disk space, until the member repeats its request. */
     private final Set<FileToHold> withoutSpace = ConcurrentHashMap.newKeySet();
 
     EarlyFetch(
@@ -75,7 +76,7 @@ final class EarlyFetch {
     private static final class Item {
         final FileToHold file;
         final FileEntry entry;
-        /** Null until it is known. */
+        /** Null until the response for this file is known. */
         @Nullable
         HoldAnswer response;
 
@@ -93,7 +94,7 @@ final class EarlyFetch {
         }
     }
 
-    /** Returns an answer for each file, in order. Blocks on the network and the disk. */
+    /** Returns a response for each file, in order. Blocks on the network and the disk. */
     List<HoldAnswer> hold(NodeId requester, List<FileToHold> wanted) {
         List<Item> items =
                 wanted.stream().map(file -> new Item(requester, file)).toList();

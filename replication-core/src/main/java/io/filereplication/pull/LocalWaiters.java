@@ -15,7 +15,8 @@ import java.util.concurrent.Executor;
 /**
  * Futures that complete when a file arrives on this node. A cancelled future is removed. Thread-safe.
  *
- * <p>Their number has no limit, because puts wait here too. A registered put must not fail because others wait.
+ * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other
+ * waiters.
  */
 final class LocalWaiters {
     private record Waiter(Lsn atLeast, CompletableFuture<FileEntry> future) {}
@@ -42,7 +43,7 @@ final class LocalWaiters {
         return future;
     }
 
-    /** The version of {@code entry} is here. */
+    /** Completes the waiters for the version of {@code entry} and for older versions. */
     void arrived(FileEntry entry) {
         List<Waiter> served = new ArrayList<>();
         synchronized (this) {

@@ -20,7 +20,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which paths change together, so that a reader sees each change as a whole or not at all.
+ * Decides which paths change together, so that a reader sees each change completely or not at all.
  *
  * <pre>
  *   change 1  delete a, delete b, put c     begins
@@ -30,23 +30,25 @@ import org.jspecify.annotations.Nullable;
  *   c arrives first:  a and b go and c appears, in one step. Then change 2 begins.
  * </pre>
  *
- * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the same name, so {@code a}
- * and {@code a/x} count as the same path. Changes that are connected by shared paths form a group. A group remembers two states, however
- * many changes it has:
+ * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the
+ * same name, so {@code a} and {@code a/x} count as the same path. Changes that are connected by shared paths form a
+ * group. A group remembers two states, however many changes it has:
  * <ul>
- * <li>The <em>begun</em> state never changes. When its files are here, the paths switch to it in one step, even if the log has replaced
- * some of them meanwhile. So a path moves on that is rewritten faster than its files arrive. Then everything that is left begins.
- * <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the begun state, the paths
- * switch to it directly.
+ *   <li>The <em>begun</em> state never changes. When its files are here, the paths switch to it in one step, even if
+ *       the log has replaced some of them meanwhile. A path that is rewritten faster than its files arrive therefore
+ *       does not starve. The remaining changes then become the begun state.
+ *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the
+ *       begun state, the paths switch to it directly.
  * </ul>
  *
- * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest state. So each change
- * waits only for finitely many steps: no begun state ever needs more files, and a group can only be joined to finitely many older ones.
+ * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest
+ * state. So each change waits only for finitely many steps: no begun state ever needs more files, and a group can only
+ * be joined to finitely many older ones.
  *
- * <p>The disk may refuse a step. Then the group rests until {@link #retry}, and other groups continue.
+ * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue.
  *
- * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The whole difference between the manifest
- * and the published files then counts as one change.
+ * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference
+ * between the manifest and the published files then counts as one change.
  *
  * <p>Thread-safe. All methods are short and work in memory, because the apply thread calls them.
  */
@@ -162,7 +164,7 @@ final class PendingChanges {
     private final ByPath<ChangeGroup> groups = new ByPath<>();
     /** Groups that must be checked, because a change or a file has arrived. */
     private final Set<ChangeGroup> toCheck = new LinkedHashSet<>();
-    /** Groups whose begun state was refused by the disk. */
+    /** Groups that are suspended, because publishing their begun state failed. */
     private final Set<ChangeGroup> suspended = new LinkedHashSet<>();
 
     private long lastNumber;
@@ -173,7 +175,7 @@ final class PendingChanges {
     /** The result of the last comparison, until its paths have changed. */
     private @Nullable State missed;
 
-    /** {@code isHere} returns true if all bytes of the file are on this node, published or kept. It must answer from memory. */
+    /** {@code isHere} returns true if all bytes of the file are on this node, published or kept. It must not do I/O. */
     PendingChanges(Predicate<FileEntry> isHere) {
         this.isHere = isHere;
     }
@@ -232,7 +234,10 @@ final class PendingChanges {
         return comparisons;
     }
 
-    /** Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that does not rest. */
+    /**
+     * Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that is not
+     * suspended.
+     */
     private ChangeGroup join(Set<ChangeGroup> connected) {
         Comparator<ChangeGroup> byAge = Comparator.comparingLong(group -> group.opened);
         ChangeGroup oldest = Collections.min(connected, byAge);
@@ -258,7 +263,7 @@ final class PendingChanges {
         return largest;
     }
 
-    /** All bytes of this file are here now. Returns true if an unfinished change has its path. */
+    /** Records that all bytes of this file are here. Returns true if an unfinished change has its path. */
     synchronized boolean arrived(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
         if (group != null) {
@@ -268,8 +273,8 @@ final class PendingChanges {
     }
 
     /**
-     * The next paths to change in one step; null if no change has all its files here. Call {@link #finished} or {@link #failed} before
-     * asking again.
+     * Returns the next paths to change in one step, or null if no change has all its files here. Call {@link #finished}
+     * or {@link #failed} before the next call.
      */
     synchronized @Nullable State next() {
         for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
@@ -302,7 +307,7 @@ final class PendingChanges {
     }
 
     /**
-     * These paths have changed. Everything that is left of their group begins.
+     * Records that the paths of {@code done} have changed. The remaining changes of their group become its begun state.
      *
      * @return the files that are needed now and are not here
      */
@@ -329,7 +334,7 @@ final class PendingChanges {
         return group.begun.files().stream().filter(file -> !isHere.test(file)).toList();
     }
 
-    /** If the state has what this node has missed, that is over. */
+    /** Clears {@link #missed} if {@code state} includes that difference. */
     private void forgetMissed(State state) {
         if (missed != null
                 && state.paths.containsKey(missed.paths.keySet().iterator().next())) {
@@ -337,7 +342,7 @@ final class PendingChanges {
         }
     }
 
-    /** The disk has refused this step. Its group rests, but takes up later changes. */
+    /** Records that this step failed on the disk. Its group is suspended, but still accepts later changes. */
     synchronized void failed(State step) {
         ChangeGroup group = groupOf(step);
         if (group != null && group.begun == step) {
@@ -345,7 +350,10 @@ final class PendingChanges {
         }
     }
 
-    /** Lets the resting groups try again, with their newest state if its files are here. A later change may have removed the obstacle. */
+    /**
+     * Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the
+     * obstacle.
+     */
     synchronized void retry() {
         suspended.forEach(this::overtake);
         toCheck.addAll(suspended);
@@ -405,7 +413,9 @@ final class PendingChanges {
         return group.newest;
     }
 
-    /** Does the same for the result of a comparison; null if its paths have changed. */
+    /**
+     * Like {@link #giveUp(FilePath)}, for the result of a comparison. Returns null if its paths have already changed.
+     */
     synchronized @Nullable State giveUp(State difference) {
         return difference == missed
                 ? giveUp(difference.paths.keySet().iterator().next())

@@ -9,7 +9,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** The pulls whose files are kept and wait for no other file, oldest first. Thread-safe. Code under its lock calls no other part. */
+/**
+ * The FIFO queue of pulls that are ready to publish: their files are kept and wait for no other file. Thread-safe.
+ * Calls no other part while it holds its lock.
+ */
 final class PublishLine {
     private static final int AT_A_TIME = 1_000;
 
@@ -22,7 +25,7 @@ final class PublishLine {
         this.capacity = capacity;
     }
 
-    /** Adds the pull, unless it has ended. A full line accepts it too. */
+    /** Adds the pull, unless it has ended. The capacity is a soft limit and is not enforced here. */
     synchronized void add(Pull pull) {
         if (pull.become(Pull.State.PUBLISHING, "its file is kept")) {
             waiting.add(pull);
@@ -55,7 +58,7 @@ final class PublishLine {
         return new ArrayList<>(taken.values());
     }
 
-    /** The taken pulls have ended or wait elsewhere. */
+    /** Records that the pulls from {@link #take} have ended or moved to another queue. */
     void takenAreDone() {
         hasTaken = false;
     }

@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
  */
 final class PublishQueue {
     private static final Logger LOG = LoggerFactory.getLogger(PublishQueue.class);
-    /** The pause before refused changes are retried. */
+    /** The delay before failed changes are retried. */
     private static final Duration PAUSE = Duration.ofSeconds(1);
 
     private final LocalFiles files;
@@ -40,7 +40,7 @@ final class PublishQueue {
     private final Reconciler reconciler;
     private final Wakeups wakeups;
     private final SerialTask task;
-    /** True while a timer waits to retry the refused changes. */
+    /** True while a timer waits to retry the failed changes. */
     private volatile boolean retries;
 
     PublishQueue(
@@ -74,7 +74,7 @@ final class PublishQueue {
         this.task = new SerialTask(scheduler, threads, this::publishSome);
     }
 
-    /** There may be something to publish. */
+    /** Schedules the publishing task, because there may be new work. */
     void wake() {
         task.request();
     }
@@ -159,7 +159,7 @@ final class PublishQueue {
         }
     }
 
-    /** The disk did not accept the file. */
+    /** Schedules a retry after a storage failure. */
     void failed(Pull pull, @Nullable StorageException reason) {
         if (reason != null && reason.kind() == StorageException.Kind.NO_ROOM) {
             queue.noRoom(pull, String.valueOf(reason.getMessage()));
@@ -168,7 +168,7 @@ final class PublishQueue {
         }
     }
 
-    /** Counts and logs the failure, and describes it for people. */
+    /** Counts and logs the failure, and returns a message for operators. */
     private String noted(FileEntry file, @Nullable StorageException reason) {
         counters.storageFailure(LOG, "cannot publish {}; will retry", file.version(), reason);
         return "cannot publish the file: " + (reason == null ? "" : reason.getMessage());
@@ -210,7 +210,7 @@ final class PublishQueue {
         if (!changed.hasChanged() && !changes.isUnfinished(change)) {
             return true;
         }
-        // This reports removals at once, because a retry of the change would not report them again.
+        // Report removals now, because a retry of the change would not report them again.
         changed.removed().forEach(reconciler::removed);
         boolean isDone = changed.hasChanged();
         for (int i = 0; i < entries.size(); i++) {
@@ -233,7 +233,7 @@ final class PublishQueue {
                 }
             }
         }
-        // The disk may have refused to remove some files.
+        // Some removals may have failed.
         boolean mayRemove = files.distrust() == null;
         isDone &= !mayRemove || change.removed().stream().allMatch(path -> files.published(path) == null);
         if (!isDone) {
@@ -245,7 +245,7 @@ final class PublishQueue {
         return true;
     }
 
-    /** Other changes continue during the pause. */
+    /** Schedules a retry of the failed changes. Other changes continue in the meantime. */
     private void retrySoon() {
         if (!retries) {
             retries = true;
@@ -257,7 +257,7 @@ final class PublishQueue {
         }
     }
 
-    /** Gives up the change of a file for which several tries found no disk space. */
+    /** Stops treating the change of {@code entry} as one step, after several tries found no disk space for the file. */
     void giveUpChangeOf(FileEntry entry) {
         PendingChanges.State change = changes.giveUp(entry.path());
         if (change != null) {
@@ -269,7 +269,10 @@ final class PublishQueue {
         }
     }
 
-    /** Gives up the change after a start or an installed snapshot, if it is still unfinished. Readers have waited long enough. */
+    /**
+     * Stops treating the difference after a start or an installed snapshot as one step, if it is still unfinished after
+     * {@link CatchUpScan#CATCH_UP_CHANGE_TIMEOUT}.
+     */
     void giveUp(PendingChanges.State difference) {
         PendingChanges.State change = changes.giveUp(difference);
         if (change != null) {

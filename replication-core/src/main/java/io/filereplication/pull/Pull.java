@@ -15,12 +15,13 @@ import org.slf4j.LoggerFactory;
 /**
  * The pull of one version of a file, from the queue until the file is published.
  *
- * <p>One part of the puller has the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull in any state.
+ * <p>One part of the puller owns the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull
+ * in any state.
  */
 final class Pull {
     private static final Logger LOG = LoggerFactory.getLogger(Pull.class);
 
-    /** The place of a pull. An ordinary pull passes the first four states, in order. */
+    /** The stage of a pull. An ordinary pull passes through the first four states, in order. */
     enum State {
         /** The pull waits in the {@link PullQueue} for a worker. */
         QUEUED,
@@ -34,7 +35,7 @@ final class Pull {
         AWAITS_CHANGE,
         /** A try has failed, and a timer will queue the pull again. */
         AWAITS_RETRY,
-        /** A worker hashes a file of unknown content that lies at the path. */
+        /** A worker hashes a file of unknown content at the path. */
         VERIFYING;
 
         /** Returns true if a worker or the {@link PublishQueue} has the pull. */
@@ -55,7 +56,7 @@ final class Pull {
 
     /** The reason for a pull. */
     enum Occasion {
-        /** The file was just registered, or somebody asks for it. */
+        /** The file was just registered, or was requested. */
         REGISTERED,
         /** A scan found the file missing. */
         SCAN,
@@ -63,7 +64,10 @@ final class Pull {
         DAMAGE,
         /** A view needs the file, which may no longer be registered. */
         VIEW,
-        /** Somebody doubts or wants a file that is recorded here. The file is hashed first, and is missing only if its hash is wrong. */
+        /**
+         * A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and counts as
+         * missing only if its hash is wrong.
+         */
         DOUBT
     }
 
@@ -82,22 +86,22 @@ final class Pull {
     long missingSinceNanos;
     /** True if a scan found this version missing, or an older version that this pull replaced. */
     boolean foundByScan;
-    /** True if every member has answered that it does not have the file. */
+    /** True if every member has responded that it does not have the file. */
     boolean unavailable;
-    /** True if the last try found no room on the disk. */
+    /** True if the last try failed for lack of disk space. */
     boolean withoutRoom;
-    /** True if the disk has refused again and again to give the kept file its path. */
+    /** True if renaming the kept file to its path has failed repeatedly. */
     boolean blocked;
 
     // Waiting and retries. The queue changes these under its lock.
-    /** The line of the queue in which this pull waits, by {@link #turn}; null if there is none. */
+    /** The sub-queue in which this pull waits, by {@link #turn}; null if there is none. */
     @Nullable
     NavigableMap<Long, Pull> line;
-    /** Position in the line. Lower numbers are served first. */
+    /** Position in {@link #line}. Lower numbers are served first. */
     long turn;
 
     long queuedAtNanos;
-    /** Attempts that counted. */
+    /** Number of failed attempts that count against {@link PullerConfig#attempts()}. */
     int attempts;
     /** Consecutive tries that did not count as attempts. They only make the pauses longer. */
     int uncounted;
@@ -110,19 +114,20 @@ final class Pull {
     Scheduler.@Nullable Cancellable timer;
 
     // Findings of the workers. Only the worker that has the pull changes them.
-    /** The first peer to ask, if a worker has found out and put the pull back. */
+    /** The first peer to try, if a worker has resolved it and returned the pull to the queue. */
     @Nullable
     NodeId startsAt;
     /**
-     * True if the file at the path has other content or could not be read, so that the next try asks the peers. The try after that looks
-     * at the path again: the disk may have recovered, or an operator may have brought the only good copy.
+     * True if the file at the path has other content or could not be read, so that the next try fetches from the peers.
+     * The try after that checks the path again: the disk may have recovered, or an operator may have restored the only
+     * good copy.
      */
     boolean skipsPath;
     /** True if a peer sent some of the bytes. */
     boolean fromPeer;
-    /** Peers that sent bad bytes of this version. They are asked last. */
+    /** Peers that sent bad bytes of this version. They are tried last. */
     final Set<NodeId> sentBadBytes = new HashSet<>();
-    /** Peers whose last answer was that they do not have the file. */
+    /** Peers whose last response was that they do not have the file. */
     final Set<NodeId> withoutFile = new HashSet<>();
 
     Pull(FileEntry entry, Occasion occasion, long nowNanos) {

@@ -30,8 +30,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to get the bytes of a file. The attempt checks this node's disk, asks one peer after another for the missing bytes, and ends
- * with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
+ * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer
+ * after another, and ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the
+ * message.
  *
  * <p>Used by one thread. Blocks on the disk and the network.
  */
@@ -49,11 +50,11 @@ final class PullAttempt {
         GONE,
         /** The path has a file of unknown content, which must be hashed first. */
         VERIFY,
-        /** The attempt failed and counts. */
+        /** The attempt failed, and counts against the limit of attempts. */
         RETRY,
-        /** The attempt failed but does not count. */
+        /** The attempt failed, but does not count against the limit of attempts. */
         RETRY_SOON,
-        /** The disk has no room for this file. The file waits, and others continue. */
+        /** The disk has too little free space for this file. The file waits, and others continue. */
         NO_ROOM,
         /** Cancelled, because the version was superseded or deleted, or the puller is closing. */
         STOPPED
@@ -77,21 +78,23 @@ final class PullAttempt {
 
     private final Context context;
     private final FileEntry entry;
-    /** The peers to ask, in order. */
+    /** The peers to try, in order. */
     private final List<NodeId> peers;
-    /** Why each asked peer did not send the file. */
+    /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
     private int peerIndex;
     private @Nullable PartialFile partial;
-    /** Has hashed the bytes of {@link #partial}. */
+    /** The hash state over the bytes of {@link #partial}. */
     private @Nullable PrefixHasher hasher;
 
     private @Nullable PrefixDigests digests;
     private @Nullable Verdict verdict;
     private String reason = "not begun";
 
-    /** {@code candidates} are in the order to ask. Peers that sent bad bytes of this version are moved to the end. */
+    /**
+     * {@code candidates} are in order of preference. Peers that sent bad bytes of this version are moved to the end.
+     */
     PullAttempt(Context context, Pull pull, List<NodeId> candidates) {
         this.context = context;
         this.pull = pull;
@@ -103,7 +106,7 @@ final class PullAttempt {
                         .toList();
     }
 
-    // First this node's disk.
+    // Step 1: this node's disk.
 
     /** Ends the attempt if the version is not needed or may be here. Otherwise opens the partial file. */
     void begin() throws InterruptedException {
@@ -127,7 +130,10 @@ final class PullAttempt {
         }
     }
 
-    /** Opens the partial file, and hashes the whole chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
+    /**
+     * Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no
+     * byte is missing.
+     */
     void openPartial() throws InterruptedException {
         try {
             partial = context.files().receive(entry);
@@ -211,19 +217,19 @@ final class PullAttempt {
         }
     }
 
-    // Then the peers.
+    // Step 2: the peers.
 
-    /** The peer to ask next; null if none is left. */
+    /** The peer to try next; null if none is left. */
     @Nullable
     NodeId peer() {
         return peerIndex < peers.size() ? peers.get(peerIndex) : null;
     }
 
     /**
-     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards each of them has
-     * ended, has another peer, or starts again from zero.
+     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards
+     * each of them has ended, has another peer, or starts again from zero.
      *
-     * @param open the attempts at one large file or at several small ones
+     * @param open the attempts for one large file or for several small ones
      */
     static void fetchFromNextPeer(Context context, Deque<PullAttempt> open) throws InterruptedException {
         NodeId peer = open.getFirst().peer();
@@ -292,7 +298,7 @@ final class PullAttempt {
         context.counters().failureOf(peer, kind);
         boolean isRepeated = peerFailures.put(peer, kind) == kind;
         if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
-            // A peer may refuse to continue, but has no reason to refuse a start from zero.
+            // A peer may reject a resume offset, but has no reason to reject offset 0.
             startFromZero();
             return;
         }
@@ -300,7 +306,7 @@ final class PullAttempt {
             pull.withoutFile.add(peer);
         }
         peerIndex++;
-        // The next peer can only continue after a whole chunk that was both written and hashed.
+        // The next peer can only resume after a complete chunk that was both written and hashed.
         long hashed = hasher().position();
         if (hashed != partial().length() || hashed % PrefixDigests.CHUNK_BYTES != 0) {
             startFromZero();
@@ -316,7 +322,7 @@ final class PullAttempt {
         context.fetcher().reportMismatch(peer, entry);
     }
 
-    // The end.
+    // Step 3: the verdict.
 
     private void endWithoutPeers() {
         String summary = peerFailures.entrySet().stream()

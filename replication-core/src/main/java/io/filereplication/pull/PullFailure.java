@@ -8,7 +8,7 @@ import java.time.Duration;
  *
  * @param version the missing version
  * @param attempts attempts that counted. Busy peers, peers that are behind and a full disk do not count
- * @param lastReason why the last try failed, for people
+ * @param lastReason why the last try failed, for operators
  * @param untilNextTry zero if the file is being tried now or waits for a worker
  */
 public record PullFailure(FileVersion version, int attempts, String lastReason, Duration untilNextTry) {}

@@ -3,8 +3,8 @@ package io.filereplication.pull;
 import java.util.Locale;
 
 /**
- * The numbers that a puller reports, each with its meaning and advice when to look. Ages are in milliseconds, and points in time are in
- * milliseconds since the epoch. 1 means yes. Later versions may add numbers.
+ * The statistics that a puller reports, each with its meaning and alerting advice. Ages are in milliseconds, and points
+ * in time are in milliseconds since the epoch. 1 means yes. Later versions may add constants.
  */
 public enum PullNumber {
     MISSING(false, "Missing files on this node", "Look if it does not fall for minutes"),
@@ -95,7 +95,7 @@ public enum PullNumber {
         return name().toLowerCase(Locale.ROOT);
     }
 
-    /** Returns true for a counter that only grows while the process lives. Other numbers describe the present moment. */
+    /** Returns true for a counter, which only grows during the life of the process, and false for a gauge. */
     public boolean onlyGrows() {
         return onlyGrows;
     }
@@ -105,7 +105,7 @@ public enum PullNumber {
         return meaning;
     }
 
-    /** When somebody should look or be woken, and why; empty if nobody needs to. */
+    /** When an operator should investigate or be paged, and why; empty if never. */
     public String act() {
         return act;
     }

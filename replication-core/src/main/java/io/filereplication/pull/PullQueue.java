@@ -22,8 +22,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * All pulls of one puller, and the lines in which pulls wait for a worker or a retry. A newer version of a file replaces an older one,
- * unless an unfinished change or view needs the older one.
+ * All pulls of one puller, and the queues in which they wait for a worker or a retry. A newer version of a file
+ * replaces an older one, unless an unfinished change or view needs the older one.
  *
  * <pre>
  *   offer -> take -> PullWorker -> PublishQueue -> end
@@ -31,19 +31,19 @@ import org.jspecify.annotations.Nullable;
  *             +-- retry -+--------------+
  * </pre>
  *
- * <p>Small files and large files wait in separate lines. Each kind may use {@link PullerConfig#workers()} workers, and both together one
- * more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls of each kind wait for a worker, and
- * at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these limits are <em>deferred</em>: a later scan finds them
- * again. No pull starts while the {@link PublishLine} is full.
+ * <p>Small files and large files wait in separate queues. Each kind may use {@link PullerConfig#workers()} workers, and
+ * both together one more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls
+ * of each kind wait for a worker, and at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these
+ * limits are <em>deferred</em>: a later scan finds them again. No pull starts while the {@link PublishLine} is full.
  *
- * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a disk or a peer. A
- * pull may end while it is in flight. The queue then ignores all reports about the pull.
+ * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a
+ * disk or a peer. A pull may end while it is in flight. The queue then ignores all reports about the pull.
  */
 final class PullQueue {
     /** The result of an offer. */
     enum Offer {
         ADDED,
-        /** This version or a newer one is already on its way. */
+        /** This version or a newer one is already queued or in flight. */
         DUPLICATE,
         FULL,
         CLOSED
@@ -138,7 +138,10 @@ final class PullQueue {
         return offer;
     }
 
-    /** Adds a pull of a kept file, or ends the wait of its present pull. Such a pull needs no worker, and there is always room for it. */
+    /**
+     * Adds a pull of a kept file, or ends the wait of its existing pull. Such a pull needs no worker, and the queue's
+     * limit does not apply to it.
+     */
     Offer offerKept(FileEntry entry) {
         Offer offer = add(entry, Occasion.REGISTERED, true);
         if (offer == Offer.ADDED) {
@@ -225,7 +228,7 @@ final class PullQueue {
         readiness.update(pull);
     }
 
-    /** The bytes of this file were here, but are gone or may be corrupt. */
+    /** Queues a pull of a file whose bytes were here, but are gone or may be corrupt. */
     void fetchAgain(FileEntry entry) {
         if (offer(entry, Occasion.DAMAGE) == Offer.FULL) {
             defer(entry);
@@ -254,7 +257,7 @@ final class PullQueue {
         }
         Kind kind = kindOf(first.entry);
         kind.workers++;
-        // The worker would only put back the pulls that start at another peer.
+        // Skip pulls that start at another peer: the worker would only put them back.
         List<Pull> taken = kind.toFetch.values().stream()
                 .filter(pull -> Objects.equals(pull.startsAt, first.startsAt))
                 .limit(kind == small ? share(kind.toFetch.size()) : 1)
@@ -284,12 +287,12 @@ final class PullQueue {
         return Math.min(Fetcher.MAX_BATCH, Math.max(MIN_BATCH, fair));
     }
 
-    /** A worker has passed on all pulls that it took. */
+    /** Releases the slot of a worker that has passed on all its pulls. */
     synchronized void workerDone(List<Pull> taken) {
         kindOf(taken.get(0).entry).workers--;
     }
 
-    /** Returns pulls to the head of their line, in their order. */
+    /** Returns pulls to the head of their queue, in their order. */
     void putBack(List<Pull> taken, String reason) {
         synchronized (this) {
             for (int i = taken.size() - 1; i >= 0; i--) {
@@ -327,7 +330,7 @@ final class PullQueue {
                         : all.stream().filter(other -> other != pull).toList());
     }
 
-    /** Ends the pull, because nobody needs its version any more. Returns false if the pull had already ended. */
+    /** Ends the pull, because its version is no longer needed. Returns false if the pull had already ended. */
     synchronized boolean supersede(Pull pull, String reason) {
         if (pull.hasEnded()) {
             return false;
@@ -346,7 +349,7 @@ final class PullQueue {
         }
     }
 
-    /** Ends a pull whose version is no longer in the manifest. A pull in flight finds out by itself. */
+    /** Ends a pull whose version is no longer in the manifest. A pull in flight detects this itself. */
     synchronized void outdated(Pull pull) {
         if (!pull.state().isInFlight() && !isNeeded(pull.entry)) {
             supersede(pull, "no longer in the manifest");
@@ -361,7 +364,7 @@ final class PullQueue {
         }
     }
 
-    /** Ends the pull of a file that was found here. A pull in flight finds out by itself. */
+    /** Ends the pull of a file that was found here. A pull in flight detects this itself. */
     synchronized void foundHere(FileEntry entry) {
         Pull pull = find(entry);
         if (pull != null && !pull.state().isInFlight()) {
@@ -381,7 +384,10 @@ final class PullQueue {
 
     // Kept files and their changes.
 
-    /** {@code content} has become a kept file without a pull. Waiting pulls of the same content need no fetch. */
+    /**
+     * Passes waiting pulls of {@code content} to the publisher, because that content was kept without a pull and needs
+     * no fetch.
+     */
     void foundKept(FileEntry content) {
         boolean isNeeded = false;
         synchronized (this) {
@@ -420,8 +426,8 @@ final class PullQueue {
     }
 
     /**
-     * A change with these paths has finished or was given up. Passes on the kept files that no longer wait for others, and ends the pulls
-     * of older versions that no change needs.
+     * Called when a change with these paths has finished or was abandoned. Passes on the kept files that no longer wait
+     * for others, and ends the pulls of older versions that no change needs.
      */
     void changeEnded(Collection<FilePath> paths) {
         synchronized (this) {
@@ -463,7 +469,10 @@ final class PullQueue {
         return pull;
     }
 
-    /** The file at the path could not be hashed. This counts as an attempt, and the next one asks the peers. */
+    /**
+     * Records that the file at the path could not be hashed. This counts as an attempt, and the next one fetches from
+     * the peers.
+     */
     synchronized void unreadable(Pull pull) {
         retry(pull, "cannot verify the file here");
         pull.skipsPath = true;
@@ -471,7 +480,10 @@ final class PullQueue {
 
     // Retries.
 
-    /** An attempt failed. Retries after a pause that grows. When all attempts are used up, the retries continue with longer pauses. */
+    /**
+     * Retries a failed attempt with exponential backoff. When all attempts are used up, the retries continue with
+     * longer pauses.
+     */
     synchronized void retry(Pull pull, String reason) {
         if (pull.hasEnded()) {
             return;
@@ -501,7 +513,7 @@ final class PullQueue {
         }
     }
 
-    /** The disk has no room for this file. Retries after a pause that grows. Smaller files may still fit. */
+    /** Retries with exponential backoff after the file did not fit on the disk. Smaller files may still fit. */
     synchronized void noRoom(Pull pull, String reason) {
         if (!pull.hasEnded()) {
             markMissing(pull);
@@ -543,7 +555,7 @@ final class PullQueue {
         wakeups.wakeWorkers();
     }
 
-    /** Ends all pauses and makes the next ones short again, because the peers or the disk space may have changed. */
+    /** Retries all waiting pulls now and resets their backoff, because the peers or the free space may have changed. */
     void retryAllNow() {
         for (int left = retries(); left > 0; left--) {
             synchronized (this) { // for one pull at a time, because the apply thread may want the lock
@@ -568,7 +580,7 @@ final class PullQueue {
         return pull.state() == State.AWAITS_RETRY && pull.attempts >= config.attempts();
     }
 
-    /** Records whether every member has answered that it does not have the file. */
+    /** Records whether every member has responded that it does not have the file. */
     synchronized void setUnavailable(Pull pull, boolean is) {
         if (!pull.hasEnded()) {
             pull.unavailable = is;
@@ -577,8 +589,8 @@ final class PullQueue {
     }
 
     /**
-     * The last attempt failed because the disk refuses to give the kept file its path. If that uses up the normal attempts, this node
-     * is not ready until the file is published or not needed any more.
+     * Records that the kept file could not be renamed to its path. If that uses up the normal attempts, this node is
+     * not ready until the file is published or no longer needed.
      */
     synchronized void blocked(Pull pull) {
         if (!pull.hasEnded()) {
@@ -587,7 +599,7 @@ final class PullQueue {
         }
     }
 
-    /** The same for a file that waits for its change. The file is retried with the change. */
+    /** Like {@link #blocked(Pull)}, for a file that waits for its change. The file is retried with the change. */
     synchronized void blocked(FileEntry entry, String reason) {
         Pull pull = find(entry);
         if (pull != null && pull.state() == State.AWAITS_CHANGE) {
@@ -597,7 +609,7 @@ final class PullQueue {
         }
     }
 
-    // Lines.
+    // Sub-queues.
 
     private void queueAgain(Pull pull, String reason) {
         pull.queuedAtNanos = scheduler.nanoTime();
@@ -648,7 +660,7 @@ final class PullQueue {
         return was != now;
     }
 
-    /** Returns true if no pull may start. Waiting for room in the queue may then take forever. */
+    /** Returns true if no pull may start. Waiting for queue capacity may then take forever. */
     synchronized boolean isStopped() {
         return !begun || paused;
     }
@@ -674,7 +686,7 @@ final class PullQueue {
         return pulls.values().stream().flatMap(List::stream).toList();
     }
 
-    /** Adds the current numbers of the queue. */
+    /** Adds the gauges of the queue to {@code numbers}. */
     void addTo(Map<PullNumber, Long> numbers) {
         long now = scheduler.nanoTime();
         long oldest = readiness.oldestDeferredNanos(now);

@@ -21,15 +21,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The workers take pulls from the {@link PullQueue}, make a {@link PullAttempt} for each, turn whole files into kept files, and pass these
- * to the {@link PublishQueue}. A worker ends when it has finished the pulls that it took, so that other tasks get their turn.
+ * Runs the pulls. Workers take pulls from the {@link PullQueue}, make a {@link PullAttempt} for each, turn complete
+ * files into kept files, and pass these to the {@link PublishQueue}. A worker ends when it has finished the pulls that
+ * it took, so that other tasks do not starve.
  *
- * <p>Runs on several threads at once and blocks on I/O, but only in private methods. An unexpected failure counts as a failed attempt and
- * loses no pull.
+ * <p>Runs on several threads at once and blocks on I/O, but only in private methods. An unexpected failure counts as a
+ * failed attempt and loses no pull.
  */
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
-    /** If a file finds no disk space more often than this, the other files of its change no longer wait for it. */
+    /**
+     * After more than this many tries without disk space for a file, the other files of its change no longer wait for
+     * it.
+     */
     private static final int MAX_WITHOUT_SPACE = 3;
 
     private static final long AS_FAST_AS_THE_DISK = 0;
@@ -46,7 +50,10 @@ final class PullWorker {
     private final PublishQueue publishQueue;
     private final PullAttempt.Context attemptContext;
     private final Wakeups wakeups;
-    /** True if a worker was started but has not asked for work yet. One at a time is enough: a worker that takes pulls starts the next. */
+    /**
+     * True if a worker was started but has not polled the queue yet. One at a time is enough: a worker that takes pulls
+     * starts the next.
+     */
     private final AtomicBoolean isComing = new AtomicBoolean();
 
     private final SerialTask verifying;
@@ -237,7 +244,7 @@ final class PullWorker {
         }
     }
 
-    /** Deletes the bytes if nobody wants the version any more. Otherwise they stay on disk for the next attempt. */
+    /** Deletes the bytes if the version is no longer needed. Otherwise they stay on disk for the next attempt. */
     private void stopped(PullAttempt attempt) {
         if (attempt.pull.hasEnded()) {
             attempt.discardPartial();
@@ -247,7 +254,10 @@ final class PullWorker {
         }
     }
 
-    /** Turns whole files into kept files, passes them on, and empties the list. The files share their fsyncs and their switch. */
+    /**
+     * Turns complete files into kept files, passes them on, and empties the list. The files share their fsyncs and
+     * their switch.
+     */
     private void keep(List<PullAttempt> whole) throws InterruptedException {
         List<PullAttempt> wanted = new ArrayList<>(whole.size());
         for (PullAttempt attempt : whole) {
@@ -342,7 +352,10 @@ final class PullWorker {
         checkingMembers.request();
     }
 
-    /** Looks for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
+    /**
+     * Polls for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an
+     * event.
+     */
     private void checkMembersSoon() {
         if (queue.retries() > 0) {
             checkingMembers.requestIn(config.initialBackoff());
@@ -364,7 +377,7 @@ final class PullWorker {
         }
     }
 
-    /** Returns true if the members are known, and all others have answered that they do not have the file. */
+    /** Returns true if the members are known, and all others have responded that they do not have the file. */
     private boolean isUnavailable(Pull pull) {
         Set<NodeId> members = pull.withoutFile.isEmpty() ? Set.of() : members();
         return !members.isEmpty()

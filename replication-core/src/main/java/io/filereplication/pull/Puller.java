@@ -26,14 +26,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings every registered file to this node and removes deleted files. There is one puller for each group on a node.
+ * Replicates every registered file to this node and removes deleted files. There is one puller for each group on a
+ * node.
  *
- * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
- * apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the host's {@link Scheduler}. No lock is held
- * across I/O or a callback.
+ * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged}
+ * may be called on the apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the
+ * host's {@link Scheduler}. No lock is held across I/O or a callback.
  *
- * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the memory. Files that
- * do not fit are counted as deferred, and a later scan finds them.
+ * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the
+ * memory. Files that do not fit are counted as deferred, and a later scan finds them.
  */
 public final class Puller implements ManifestListener, StoreHost.Wanted, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
@@ -228,7 +229,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** May run on the apply thread: never blocks, no I/O. */
     private void sessionOpened() {
         if (isStarted()) {
-            // This comes before the first scan, so that each change is either heard or found by the scan.
+            // Must precede the first scan, so that each change is either reported to the listener or found by the scan.
             changes.compare();
             reconciler.open();
             scan.opened();
@@ -305,7 +306,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
     }
 
-    /** Says whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
+    /**
+     * Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false.
+     */
     public void followsLog(boolean now) {
         readiness.followsLog(now);
     }
@@ -344,7 +347,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
     }
 
-    /** The members or their addresses have changed. Pulls that wait for peers are retried at once. Never blocks. */
+    /** Retries the pulls that wait for peers, because the members or their addresses have changed. Never blocks. */
     public void topologyChanged() {
         worker.membersChanged();
     }
@@ -386,8 +389,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Has the file of {@code entry} hashed before all other waiting files, because a peer or a reader wants or doubts it. If the queue is
-     * full, a later scan finds a file that is in doubt. A caller that only wants the file asks again. Never blocks.
+     * Queues the file of {@code entry} for hashing ahead of all other waiting files, because a peer or a reader wants
+     * or doubts it. If the queue is full, a later scan finds a file that is in doubt. A caller that only needs the file
+     * retries. Never blocks.
      *
      * @return false if this node does not want the file
      */
@@ -419,14 +423,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Fetches files that {@code requester} is about to register, and promises to hold them until the present round of the manifest is over.
-     * Blocks until the small files are here. Larger files are fetched in the background, and the asker asks again. While pulling is paused,
-     * the answer is always busy.
+     * Fetches files that {@code requester} is about to register, and promises to hold them until the current round of
+     * the manifest is over. Blocks until the small files are here. Larger files are fetched in the background, and the
+     * requester repeats its request. While pulling is paused, the response is always busy.
      *
-     * @return an answer for each file, in order
+     * @return a response for each file, in order
      */
     public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
-        // The present round is unknown until this process's writer session is open.
+        // The current round is unknown until this process's writer session is open.
         boolean mayHold = reconciler.isOpen() && manifest.isSettled() && !queue.isStopped();
         return mayHold ? earlyFetch.hold(requester, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
     }
@@ -444,10 +448,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Returns true if this process has applied everything that was committed before it started, and every file that the first scan found
-     * missing is here. An installed snapshot makes this false until a new scan has finished and its files are here. Ordinary pulls do not.
-     * False while the node does not follow the log, see {@link #followsLog}, and while its disk refuses to give a complete file its path.
-     * Lock-free.
+     * Returns true if this process has applied everything that was committed before it started, and every file that the
+     * first scan found missing is here. An installed snapshot makes this false until a new scan has finished and its
+     * files are here. Ordinary pulls do not. False while the node does not follow the log, see {@link #followsLog}, and
+     * while a complete file cannot be renamed to its path. Lock-free.
      */
     public boolean fullyCaughtUp() {
         return readiness.isReady();
@@ -464,14 +468,15 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Returns true if the files here show whole changes only. False while this node catches up after its start or an installed snapshot,
-     * and while the disk has no room for both the old and the new files of a change. Lock-free.
+     * Returns true if the published files reflect only complete changes. False while this node catches up after its
+     * start or an installed snapshot, and while the disk has too little space for both the old and the new files of a
+     * change. Lock-free.
      */
     public boolean showsWholeChanges() {
         return readiness.showsWholeChanges();
     }
 
-    /** The current numbers. */
+    /** The current statistics. */
     public PullerStats stats() {
         return counters.stats(numbers -> {
             queue.addTo(numbers);
@@ -479,7 +484,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         });
     }
 
-    /** Up to {@code limit} versions that no member has, as every member has answered. */
+    /** Up to {@code limit} versions that no member has, according to a response from every member. */
     public List<FileVersion> unavailable(int limit) {
         return queue.all().stream()
                 .filter(pull -> pull.unavailable)

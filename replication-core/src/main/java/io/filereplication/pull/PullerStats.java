@@ -12,7 +12,7 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * The numbers of a puller at one moment. Each number is read separately, so two numbers may be a moment apart.
+ * The statistics of a puller. The values are read one by one, so they are not an atomic snapshot.
  *
  * @param numbers all numbers. Unmodifiable
  * @param peers the numbers of each current member, sorted by name. Unmodifiable

@@ -8,11 +8,11 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * Knows whether this node has the files that it should have. The queue and the scan report missing files here.
+ * Tracks whether this node has all the files that it should have. The queue and the scan report missing files here.
  *
- * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the files that scans found
- * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
- * counts as missing until a scan that began later has finished.
+ * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the
+ * files that scans found missing are here. The node is <em>ready</em> while it also follows the log and no path is
+ * blocked. A deferred version has no pull, so it counts as missing until a scan that began later has finished.
  *
  * <p>Thread-safe. Changes take the lock of this object for a moment. Reads of the readiness take no lock.
  */
@@ -97,8 +97,9 @@ final class Readiness {
     }
 
     /**
-     * The log index up to which every file of the manifest is here. The method reads the manifest's index first. That index moves only
-     * after the listener has heard what was applied, so all missing files up to it are already known here.
+     * The log index up to which every file of the manifest is here. The method reads the manifest's index first. That
+     * index advances only after the listeners were notified of the applied changes, so all missing files up to it are
+     * already known here.
      */
     long caughtUpIndex() {
         long applied = manifest.appliedIndex();
@@ -119,7 +120,10 @@ final class Readiness {
 
     // Reports.
 
-    /** Reads the facts of a pull again. The queue calls this under its lock, for the last time when the pull ends. */
+    /**
+     * Updates the readiness from the flags of a pull. The queue calls this under its lock, for the last time when the
+     * pull ends.
+     */
     synchronized void update(Pull pull) {
         include(missing, pull.entry.contentLsn(), pull.missing);
         include(awaited, pull, pull.foundByScan && (!pull.unavailable || config.unavailableBlocksReadiness()));
@@ -135,7 +139,7 @@ final class Readiness {
         }
     }
 
-    /** {@code version} is missing, and the queue has no room for its pull. */
+    /** Records that {@code version} is missing and its pull did not fit into the queue. */
     synchronized void deferred(Lsn version, boolean foundByScan) {
         sinceScan = sinceScan.plus(new Deferred(1, version.index(), scheduler.nanoTime(), foundByScan));
         evaluate();
@@ -160,25 +164,31 @@ final class Readiness {
         return sinceScan.count() == 0;
     }
 
-    /** Says whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
+    /** Sets whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
     synchronized void followsLog(boolean now) {
         followsLog = now;
         evaluate();
     }
 
-    /** The files of a change will appear one by one. */
+    /** Records that the files of a change will be published one by one. */
     void changeGivenUp() {
         mixedUpTo = manifest.appliedIndex();
     }
 
-    /** The manifest was replaced. {@link #caughtUpIndex} stays at the index that was certain when the last scan began. */
+    /**
+     * Called when a snapshot has replaced the manifest. {@link #caughtUpIndex} stays at the index that was certain when
+     * the last scan began.
+     */
     synchronized void replaced() {
         scanCounts = false;
         scanDone = false;
         freezeAt(scanIndex);
     }
 
-    /** The puller closes, so missing files are no longer detected. {@link #caughtUpIndex} stops growing. */
+    /**
+     * Called when the puller closes, after which missing files are no longer detected. {@link #caughtUpIndex} stops
+     * growing.
+     */
     synchronized void close() {
         closed = true;
         freezeAt(manifest.appliedIndex());

@@ -50,7 +50,10 @@ final class Reconciler {
         this.wakeups = wakeups;
     }
 
-    /** This process's writer session is open. Until then the manifest may be out of date, and nothing is queued. */
+    /**
+     * Called when this process's writer session is open. Until then the manifest may be out of date, and nothing is
+     * queued.
+     */
     void open() {
         isOpen = true;
     }
@@ -59,7 +62,10 @@ final class Reconciler {
         return isOpen;
     }
 
-    /** Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. An unwanted file loses its older copy. */
+    /**
+     * Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. If the file is unwanted,
+     * its older copy is removed.
+     */
     void enqueue(FileEntry entry) {
         if (!isOpen) {
             return;
@@ -88,7 +94,7 @@ final class Reconciler {
         }
     }
 
-    /** The file is at its path: it was just published, or found there. */
+    /** Called when the file is at its path, because it was just published or found there. */
     void arrived(FileEntry entry) {
         if (changes.arrived(entry)) {
             wakeups.wakePublisher();
@@ -97,7 +103,7 @@ final class Reconciler {
         recheck(entry.path(), entry);
     }
 
-    /** The file has lost its path. */
+    /** Called when the file was removed from its path. */
     void removed(PublishedFile file) {
         announcements.removed(file.entry());
         recheck(file.path(), null);

@@ -88,8 +88,7 @@ final class Scrub {
         Duration interval = config.scrubInterval();
         Progress last = Progress.parse(files.scrub());
         if (last == null) {
-            // This is stored as if a scrub had begun some time ago. Otherwise a process that never lives long enough
-            // would never begin one.
+            // Store a backdated start time. Otherwise a process that restarts often would never begin a scrub.
             Duration first = backoff.jittered(interval.dividedBy(FIRST_WITHIN));
             begunMillis = wallClock.millis() - interval.minus(first).toMillis();
             save();

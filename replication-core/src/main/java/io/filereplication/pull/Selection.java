@@ -20,7 +20,7 @@ final class Selection {
     /** Returns true if the filter wants the file, or this node wrote it. */
     boolean wants(FileEntry entry) {
         try {
-            // An own file may be the only copy, and its put completes when the file is published.
+            // A file that this node wrote may be the only copy, and its put completes when the file is published.
             return isOwn(entry) || config.filter().wants(entry.path(), entry.attributes());
         } catch (Throwable e) { // an error would end the apply thread, and the server with it
             log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);

@@ -5,8 +5,9 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A task that runs on a worker when requested, and never twice at once. Requests while it waits or runs are merged into one more run. So it
- * needs at most one worker and no queue. Thread-safe; a request never blocks.
+ * A task that runs on a worker on request, never concurrently with itself. Requests while it is queued or running are
+ * coalesced into at most one more run, so it needs at most one worker and no queue. Thread-safe; a request never
+ * blocks.
  */
 final class SerialTask {
     private enum State {

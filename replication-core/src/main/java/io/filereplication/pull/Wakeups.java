@@ -1,7 +1,7 @@
 package io.filereplication.pull;
 
 /**
- * Requests work from a part that is created later, so that the parts depend on each other in one direction.
+ * Callbacks into the parts of the puller that are constructed later, so that the parts have no dependency cycle.
  *
  * <p>No method blocks or does I/O. {@link #scanSoon} and {@link #scanLater} may be called under the lock of the queue.
  */
@@ -12,7 +12,7 @@ interface Wakeups {
     /** There may be a file or a change to publish. */
     void wakePublisher();
 
-    /** The queue may have room for a scan that waits. */
+    /** The queue may have capacity for a waiting scan. */
     void resumeScan();
 
     /** A missing file did not fit into the queue. */

@@ -27,21 +27,22 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Deletes kept files. No other code deletes bytes that were whole.
+ * Garbage-collects kept files. No other code deletes a complete file.
  *
  * <p>A kept file may be deleted if all of these are true:
  * <ul>
- * <li>no wanted entry that is missing on this node needs the file
- * <li>no code in this process uses the file
- * <li>the round in which the file was promised is over
+ *   <li>no wanted entry that is missing on this node needs the file
+ *   <li>no code in this process uses the file
+ *   <li>the round in which the file was promised is over
  * </ul>
  *
- * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the kept
- * files. A put that relied on the promise was then either applied here before the manifest was read, or can never be applied.
+ * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the
+ * kept files. A put that relied on the promise was then either applied here before the manifest was read, or can never
+ * be applied.
  *
- * <p>A deleted or replaced file is kept for another day, so that {@code restore} can bring it back. The oldest are deleted
- * earlier if such files fill a tenth of the disk or of the heap, or if a new file then fits. When a tenth is reached, a switch starts
- * a collection.
+ * <p>A deleted or replaced file is kept for another day, so that {@code restore} can bring it back. The oldest are
+ * deleted earlier if such files fill a tenth of the disk or of the heap, or if that frees enough space for a new file.
+ * The switch that reaches the tenth triggers a collection.
  */
 final class Collector {
     /** Time during which a deleted file can be restored, if there is enough space. */
@@ -50,12 +51,15 @@ final class Collector {
     static final int KEPT_PART = 10;
     /** Heap for one restorable file: its entry, its attributes, and its name in two maps. */
     static final int HEAP_BYTES = 800;
-    /** Pause before the end of a round is requested. */
+    /** Delay before the collector requests the end of a round. */
     private static final Duration ROUND = Duration.ofSeconds(10);
-    /** The same pause if disk space is needed. */
+    /** Replaces {@link #ROUND} if disk space is needed. */
     private static final Duration URGENT_ROUND = Duration.ofSeconds(1);
 
-    /** Pause after a collection that could not free enough space. Until then, further files are refused without a collection. */
+    /**
+     * Backoff after a collection that could not free enough space. During this time, files that do not fit are rejected
+     * without a collection.
+     */
     private static final Duration EXHAUSTED = Duration.ofSeconds(1);
     /** If space is needed, this part (1/100) of the space for restorable files is freed too, so that not every small file starts a collection. */
     private static final int SPARE_PART = 100;
@@ -75,16 +79,16 @@ final class Collector {
     /** Names in {@code partial/} that are being written. */
     private final Set<String> receiving = ConcurrentHashMap.newKeySet();
 
-    /** The highest number of restorable files for which there is heap. */
+    /** Maximum number of restorable files, derived from the heap size. */
     private final long maxFiles;
-    /** Number of bytes that may still lose their path before the next collection. */
+    /** Number of bytes that may still become restorable before the next collection is triggered. */
     private final AtomicLong untilFull = new AtomicLong(Long.MAX_VALUE);
     /** Maximum size of all restorable files in bytes; 0 before the first collection. */
     private volatile long maxBytes;
 
-    /** Held while a thread makes room, so that others use this room and do not collect again. */
+    /** Held while a thread frees space, so that other threads use that space instead of collecting again. */
     private final Lock freeingSpace;
-    /** A collection for more room makes sense from this time on, in nanoseconds. */
+    /** No collection for free space runs before this time, in nanoseconds. */
     private volatile long exhaustedUntil;
 
     /** True once the writer session of this process is open. Until then, nothing is deleted. */
@@ -129,7 +133,10 @@ final class Collector {
         receiving.remove(partial);
     }
 
-    /** A switch has kept old files of these sizes. Never blocks. */
+    /**
+     * Accounts for the old files that a switch has kept, and triggers a collection if they exceed the limit. Never
+     * blocks.
+     */
     void keptOld(LongStream sizes) {
         if (untilFull.addAndGet(-sizes.map(this::countedBytes).sum()) < 0) {
             untilFull.set(maxBytes / KEPT_PART); // if this collection fails, a later switch starts the next
@@ -146,7 +153,10 @@ final class Collector {
         return Math.max(sizeBytes, max / maxFiles);
     }
 
-    /** Returns true if files of these sizes can all be restored after their removal. Older restorable files give way to them. */
+    /**
+     * Returns true if files of these sizes can all be restored after their removal. Older restorable files are evicted
+     * for them.
+     */
     boolean canKeep(LongStream sizes) throws StorageException {
         long max = disk.space().totalBytes() / KEPT_PART;
         long added = sizes.map(size -> countedBytes(size, max)).sum();
@@ -157,7 +167,10 @@ final class Collector {
         return added <= enough(max) || added + present <= max;
     }
 
-    /** When restorable files exceed {@code max} bytes, they are deleted until so many are left. So not every switch starts a collection. */
+    /**
+     * The low-water mark: once restorable files exceed {@code max} bytes, they are deleted down to this size, so that
+     * not every switch triggers a collection.
+     */
     private static long enough(long max) {
         return max - max / KEPT_PART;
     }
@@ -172,7 +185,9 @@ final class Collector {
         long bytes() throws StorageException;
     }
 
-    /** Deletes restorable files to make room for a new file. If that was in vain less than a second ago, does nothing. */
+    /**
+     * Deletes restorable files to free space for a new file. Does nothing if an attempt failed less than a second ago.
+     */
     void freeSpace(Missing missing) throws StorageException {
         freeingSpace.lock();
         try {
@@ -187,7 +202,7 @@ final class Collector {
     }
 
     /**
-     * Deletes all files that may be deleted. Files that the disk refuses to delete stay for the next collection.
+     * Deletes all files that may be deleted. Files whose deletion fails stay for the next collection.
      *
      * @param bytesNeeded if above 0, also deletes restorable files until this many bytes are free
      * @return the number of bytes that were freed
@@ -219,7 +234,7 @@ final class Collector {
     private List<String> partials() throws StorageException {
         List<String> partials = new ArrayList<>();
         for (String name : disk.list(Names.PARTIAL)) {
-            // Some files may have become whole since the directory was listed.
+            // Some files may have become complete since the directory was listed.
             boolean isGone = disk.isFree(Names.inPartial(name));
             if (!isGone && !receiving.contains(name) && Names.isOwn(Names.PARTIAL, name)) {
                 partials.add(name);
@@ -280,7 +295,7 @@ final class Collector {
         return freed;
     }
 
-    /** The most that the deletion of this file can free. Even a file of one byte takes a block of the disk. */
+    /** An upper bound of the space that deleting this file frees. Even a file of one byte occupies a disk block. */
     private static long diskBytes(Kept file) {
         return file.sizeBytes() + BLOCK_BYTES;
     }
@@ -350,7 +365,7 @@ final class Collector {
         }
     }
 
-    /** Requests the end of the round after {@code pause} if it is still the present one. Then collects again. */
+    /** Requests the end of {@code round} after {@code pause}, unless the round is already over. Then collects again. */
     private void endRound(long round, Duration pause) {
         if (isEndingRound) {
             return;

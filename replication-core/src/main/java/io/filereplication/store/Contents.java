@@ -135,7 +135,7 @@ final class Contents {
         }
         foreign.add(path, found.stamp(), content);
         if (known != null && content.equals(known.entry().sha256())) {
-            // The path shows an older version. Its stamp changes if an operator has moved the files to another disk.
+            // The path has an older version. Its stamp changes if an operator has moved the files to another disk.
             if (!isKnownFile || known.isDoubted()) {
                 record(new PublishedFile(known.entry(), found.stamp(), false));
             }
@@ -172,8 +172,8 @@ final class Contents {
     }
 
     /**
-     * Identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file and
-     * records its new inode if the content is the same.
+     * Re-identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file
+     * and records its new inode if the content is the same.
      */
     void recognise(@Nullable PublishedFile known) throws StorageException, InterruptedException {
         Seen seen = known == null ? null : disk.stat(known.path().value());
@@ -234,7 +234,7 @@ final class Contents {
         return known ? disk.read(path.value()) : null;
     }
 
-    /** Makes the bytes and the name of a file durable that another program has written. */
+    /** Fsyncs a file that another program has written, and all its parent directories. */
     void syncPlaced(FilePath path, FileStamp stamp) throws StorageException {
         syncBytes(path, stamp);
         for (String directory : Names.directoriesOf(path)) {
@@ -242,7 +242,7 @@ final class Contents {
         }
     }
 
-    /** Makes the bytes of a file durable that another program has written. */
+    /** Fsyncs a file that another program has written, and remembers a failure. */
     void syncBytes(FilePath path, FileStamp stamp) throws StorageException {
         try {
             disk.sync(path.value());
@@ -252,7 +252,10 @@ final class Contents {
         }
     }
 
-    /** Keeps a copy of the file at the path, for files that cannot be kept themselves. The copy stays in use until it is released. */
+    /**
+     * Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until
+     * it is released.
+     */
     Kept copy(FilePath path, Sha256 content) throws StorageException {
         String copy = COPY + nextCopy.incrementAndGet();
         String place = Names.inPartial(copy);

@@ -4,9 +4,9 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 
-/** Whole files that this node can send to peers. Thread-safe; the methods block on the disk. */
+/** The complete files that this node can send to peers. Thread-safe; the methods block on the disk. */
 public interface FileSource {
-    /** Opens a whole copy of this content of {@code path} for a peer or a reader. */
+    /** Opens a complete copy of this content of {@code path} for a peer or a reader. */
     LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
 
     /** Marks all copies of this content of {@code path} as doubtful. They are hashed before they are used again. Durable on return. */

@@ -36,8 +36,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This node's own list of published files. Each switch adds one record with the paths that got a file and the paths that lost
- * theirs:
+ * This node's list of published files, stored as a write-ahead log. Each switch appends one record with the paths that
+ * got a file and the paths that lost theirs:
  *
  * <pre>
  *   journal-4   everything that was published when journal-4 began
@@ -45,14 +45,16 @@ import org.slf4j.LoggerFactory;
  *               given  c.parquet (SHA-256 60a1…, 9 bytes, inode 78)
  * </pre>
  *
- * <p>A journal begins with a list of everything that was published when it was created (the <i>beginning</i>). Records of later
- * switches follow. When they are as long as the beginning, a new journal replaces the old one.
+ * <p>A journal starts with a checkpoint of everything that was published when it was created, called the
+ * <i>beginning</i>. Records of later switches follow. When they are as long as the beginning, the journal is compacted:
+ * a new journal replaces the old one.
  *
- * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the switch
- * with {@link Switch#finish}.
+ * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the
+ * switch with {@link Switch#finish}.
  *
- * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is preceded by
- * its length (4) and CRC32C (4). Zeros after the last record reserve space, so that files can be removed when the disk is full.
+ * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is
+ * preceded by its length (4) and CRC32C (4). Zeros after the last record preallocate space, so that files can be
+ * removed when the disk is full.
  *
  * <p><b>Threads:</b> any thread may read at any time, from memory. Changes require the store's lock.
  */
@@ -68,7 +70,7 @@ final class Journal implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(Journal.class);
     private static final String PREFIX = "journal-";
-    /** People keep copies of a journal, such as {@code journal-4.bak}. These are ignored. */
+    /** Matches only real journals. Copies that an operator made, such as {@code journal-4.bak}, are ignored. */
     private static final Pattern NAME = Pattern.compile(PREFIX + "([1-9][0-9]{0,16})");
 
     private static final long MAGIC = 0x46524a4f55524e4cL;
@@ -94,7 +96,10 @@ final class Journal implements AutoCloseable {
     private volatile long appliedIndex = -1;
 
     // Guarded by the store's lock.
-    /** The files that each path had according to the records after the beginning. {@link Switch#finish} takes them after the start. */
+    /**
+     * The files that each path had according to the records after the beginning. {@link Switch#finish} consumes them at
+     * startup.
+     */
     private Map<FilePath, List<PublishedFile>> former = new HashMap<>();
     /** Directories above the paths in these records. Their names may not be durable. */
     private final Set<String> changedDirectories = new TreeSet<>();
@@ -188,7 +193,9 @@ final class Journal implements AutoCloseable {
         return numbers;
     }
 
-    /** Returns true if the file {@code name} in the store's own directory looks like a journal but is none. */
+    /**
+     * Returns true if the file {@code name} in the store's own directory has a journal's prefix but is not a journal.
+     */
     static boolean isForeign(String name) {
         return name.startsWith(PREFIX) && !NAME.matcher(name).matches();
     }
@@ -294,7 +301,7 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** The checksum was valid, so an invalid record is not damaged. */
+    /** The checksum was valid, so a record that cannot be parsed comes from a newer build and is not corrupt. */
     private static JournalRecord parse(ByteBuffer payload, JournalRecord.Origins origins) throws StorageException {
         try {
             return JournalRecord.parse(payload, origins);
@@ -327,7 +334,7 @@ final class Journal implements AutoCloseable {
         changed(record);
     }
 
-    /** Adds the file that the path has now to its former files, and returns these. */
+    /** Adds the path's current file to its former files, and returns that list. */
     private List<PublishedFile> formerOf(FilePath path) {
         List<PublishedFile> files = former.computeIfAbsent(path, key -> new ArrayList<>());
         PublishedFile now = published.get(path);
@@ -472,8 +479,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a crash,
-     * the next process applies the record. {@link #settle} prevents this.
+     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a
+     * crash, the next process applies the record. {@link #settle} prevents that replay.
      */
     void stays(PublishedFile file) {
         published.put(file.path(), file);
@@ -482,8 +489,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Writes the real files of all paths that differ from the last record. Needed before the root is moved to another disk,
-     * where each file gets a new inode.
+     * Records the actual state of each path that differs from the last record. Needed before the root is moved to
+     * another disk, where each file gets a new inode.
      */
     void settle(long nowMillis) throws StorageException {
         List<PublishedFile> given = new ArrayList<>();
@@ -545,7 +552,7 @@ final class Journal implements AutoCloseable {
         apply(record);
     }
 
-    /** Writes that these files were deleted although they had no path here. {@link #deleted()} has them already. */
+    /** Records the deletion of files that were never published on this node. They are already in {@link #deleted()}. */
     void deleted(List<DeletedFile> files, long atMillis, long applied) throws StorageException {
         write(new JournalRecord(Part.CHANGE, atMillis, applied, List.of(), List.of(), files, Map.of()));
     }
@@ -642,8 +649,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Creates a new journal with the current state and deletes the old one. Takes about a second for a million files. With a
-     * million files, this happens about once in a million switches.
+     * Compacts the journal: writes the current state to a new journal and deletes the old one. Takes about a second for
+     * a million files. With a million files, this happens about once in a million switches.
      */
     void renew() throws StorageException {
         syncDirectories();

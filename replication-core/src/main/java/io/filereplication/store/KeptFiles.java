@@ -19,16 +19,16 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The whole, durable files without a published path, because they are not yet or no longer registered. They are in
- * {@code kept/}.
+ * The files in {@code kept/}: complete and durable, but not published, because they are not yet or no longer
+ * registered.
  *
- * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it. Several
- * names share a lock.
+ * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it.
+ * The locks are striped by name.
  */
 final class KeptFiles {
     /** The round of files that were never promised. */
     static final long NEVER = -1;
-    /** Enough locks that threads with different files rarely wait for each other. */
+    /** Number of lock stripes, enough that threads with different files rarely contend. */
     private static final int LOCKS = 64;
 
     private final Disk disk;
@@ -38,10 +38,10 @@ final class KeptFiles {
     private final AtomicLong changes = new AtomicLong();
 
     private final AtomicLong synced = new AtomicLong();
-    /** Returns the present round of this node's manifest. */
+    /** Returns the current round of this node's manifest. */
     private final LongSupplier round;
 
-    /** One kept file and the number of its users. The name's lock guards the round and the uses. */
+    /** One kept file and its reference count. The name's lock guards the round and the count. */
     static final class Kept {
         private final String name;
         private volatile long sizeBytes;
@@ -121,8 +121,8 @@ final class KeptFiles {
     }
 
     /**
-     * Called when the writer session of this process is open. Treats all files as promised in the present round, because
-     * earlier processes may have promised them.
+     * Called when the writer session of this process is open. Treats all files as promised in the current round,
+     * because earlier processes may have promised them.
      */
     void opened() {
         for (Kept file : files.values()) {
@@ -154,7 +154,10 @@ final class KeptFiles {
         return isKept;
     }
 
-    /** Earlier builds publish small files directly from {@code partial/}, and this build must finish their last switch. */
+    /**
+     * Recovers a file from {@code partial/}. Earlier builds published small files directly from there, and this build
+     * must finish their last switch.
+     */
     private boolean takeFromPartial(String name, PublishedFile file) throws StorageException {
         if (!file.isStill(disk.stat(Names.inPartial(name)))) {
             return false;
@@ -171,8 +174,8 @@ final class KeptFiles {
     // Adding files.
 
     /**
-     * Adds the whole, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. The result is in use until
-     * {@link #release}.
+     * Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. The result
+     * is in use until {@link #release}.
      *
      * @param partialName equal to {@code name} if the file was received
      */
@@ -195,8 +198,9 @@ final class KeptFiles {
     }
 
     /**
-     * Gives the file at a path a second name in {@code kept/}, unless a whole copy is already kept. Called before a published
-     * file loses its path, and before a file is registered in place. The result is in use until {@link #release}.
+     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a
+     * published file loses its path, and before a file is registered in place. The result is in use until {@link
+     * #release}.
      *
      * @param path null if another program wrote the file
      * @param isWhole true if the bytes are known to match the name
@@ -210,7 +214,7 @@ final class KeptFiles {
                 linkOnce(from, name, stamp);
                 file = put(name, stamp, path, isWhole);
             }
-            // The file was registered until now, so this node may have promised it, at the latest in the present round.
+            // The file was registered until now, so this node may have promised it, at the latest in the current round.
             file.round = round.getAsLong();
             file.uses++;
             return file;
@@ -260,7 +264,9 @@ final class KeptFiles {
         }
     }
 
-    /** Like {@link #link}, for a file that cannot be linked. The file loses its old name at once. */
+    /**
+     * Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately.
+     */
     Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isWhole)
             throws StorageException {
         Lock lock = lock(name);
@@ -285,7 +291,10 @@ final class KeptFiles {
         return file;
     }
 
-    /** The rename may succeed despite an error. The file at the new name then has {@code stamp}. */
+    /**
+     * Renames a file. Ignores an error if the file at the new name has {@code stamp}, because a rename may take effect
+     * despite an error.
+     */
     private void rename(String from, String to, FileStamp stamp) throws StorageException {
         try {
             disk.rename(from, to);
@@ -309,17 +318,17 @@ final class KeptFiles {
         }
     }
 
-    /** Makes the names in {@code kept/} durable if any has changed. */
+    /** Fsyncs {@code kept/} if any name in it has changed. */
     void sync() throws StorageException {
         sync(lastChange());
     }
 
-    /** The number of the last change of a name in {@code kept/}. */
+    /** The sequence number of the last change of a name in {@code kept/}. */
     long lastChange() {
         return changes.get();
     }
 
-    /** Makes the names durable, unless they are durable up to {@code change} already. */
+    /** Fsyncs {@code kept/}, unless all changes up to {@code change} are already durable. */
     void sync(long change) throws StorageException {
         long upTo = changes.get();
         if (synced.get() < change) {
@@ -355,9 +364,10 @@ final class KeptFiles {
     }
 
     /**
-     * Promises to hold the file until the present round is over. The caller must call {@link #sync} before it tells anybody.
+     * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports
+     * the promise.
      *
-     * @return the round, or {@link #NEVER} if the file is not whole on this node
+     * @return the round, or {@link #NEVER} if the file is missing or not verified on this node
      */
     long promise(String name) throws StorageException {
         Lock lock = lock(name);
@@ -390,7 +400,7 @@ final class KeptFiles {
     }
 
     /**
-     * Marks the file as verified after a hash, unless a whole copy has taken its place.
+     * Marks the file as verified after a hash, unless an intact copy has replaced it.
      *
      * @param before the result of {@link Kept#stamp} before the file was opened
      */
@@ -452,7 +462,8 @@ final class KeptFiles {
     }
 
     /**
-     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if a whole copy has taken its place.
+     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if an intact copy has
+     * replaced it.
      *
      * @param before the result of {@link Kept#stamp} before the file was opened
      */

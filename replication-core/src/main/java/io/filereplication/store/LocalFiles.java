@@ -34,7 +34,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns at most {@code limit} published files after the path {@code after}, in path order. Null starts at the first file. From memory. */
     List<PublishedFile> page(@Nullable FilePath after, int limit);
 
-    /** Checks on the disk if the path shows the entry's content. */
+    /** Looks up on the disk whether the entry's path has the entry's content. Does not hash the file. */
     Presence lookUp(FileEntry entry) throws StorageException;
 
     /** Checks on the disk if there is a file at {@code path}, with any content. */
@@ -57,9 +57,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     // Changes.
 
     /**
-     * Tells the store that the writer session of this process is open, so that the manifest is as new as the local files. From
-     * now on, files may be removed and collected, unless the manifest is a different one: see {@link #distrust}. Call this
-     * before the first publish or removal.
+     * Tells the store that the writer session of this process is open, so the manifest is at least as new as the local
+     * files. From now on, files may be removed and collected, unless the manifest does not match the files: see {@link
+     * #distrust}. Call this before the first publish or removal.
      */
     void opened() throws StorageException;
 
@@ -106,10 +106,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Optional<StorageException>> keep(List<Whole> files);
 
     /**
-     * Promises to hold these contents until the present round of the manifest is over, if they are whole on this node. Durable
-     * on return.
+     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this
+     * node. Durable on return.
      *
-     * @return for each file, in order, the round, or -1 if the file is not whole on this node
+     * @return for each file, in order, the round, or -1 if the file is not complete on this node
      */
     List<Long> hold(List<FileEntry> files) throws StorageException;
 
@@ -123,8 +123,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     Changed publish(List<FileEntry> files);
 
     /**
-     * Applies one change of the log in one step, or not at all: publishes kept files and removes the files of other paths. Does
-     * not compare the files with the manifest, which may be newer.
+     * Applies one change of the log in one switch, or not at all: publishes kept files and removes the files of other
+     * paths. Does not compare the files with the manifest, which may be newer.
      *
      * @param isDue called while no other thread can change a path; if it returns false, nothing is done
      */
@@ -177,14 +177,14 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException;
 
     /**
-     * Keeps files that already lie at their paths, so that they can be registered there. Hashes each file, and fsyncs each file and
-     * each directory once. A file fails alone, for example if it changes in the meantime.
+     * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and
+     * fsyncs each file and each directory once. Files fail independently, for example if one changes in the meantime.
      *
      * @return the result for each file, in order
      */
     List<Placed> keepPlaced(List<FilePath> paths);
 
-    /** Keeps one file that already lies at its path. */
+    /** Like {@link #keepPlaced(List)}, for one file. */
     default PendingFile keepPlaced(FilePath path) throws StorageException, InterruptedException {
         Placed placed = keepPlaced(List.of(path)).get(0);
         if (placed.failure() != null && Thread.interrupted()) {
@@ -216,11 +216,11 @@ public interface LocalFiles extends FileSource, AutoCloseable {
 
     /** The result of comparing a path with a content. */
     enum Presence {
-        /** The path shows the content, and the file is unchanged since it was verified. */
+        /** The path has the content, and the file is unchanged since it was verified. */
         HERE,
-        /** There is a file with unknown content. Hash it first. */
+        /** The path has a file of unknown content, which must be hashed first. */
         UNKNOWN,
-        /** The path does not show the content. */
+        /** The path does not have the content. */
         ABSENT
     }
 
@@ -230,7 +230,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * @param files their number
      * @param bytes their size
      * @param first the first of them in path order, at most {@value #MOST_NAMED}
-     * @param areRestorable true if there is room to keep them all for a while after their removal
+     * @param areRestorable true if there is enough space to keep them all for a while after their removal
      */
     record Surplus(long files, long bytes, List<FilePath> first, boolean areRestorable) {
         public static final int MOST_NAMED = 5;
@@ -242,12 +242,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         }
     }
 
-    /** Receives what {@link #unpublished} finds. */
+    /** A callback for the results of {@link #unpublished}. */
     @FunctionalInterface
     interface Found {
         void file(FilePath path, long sizeBytes);
 
-        /** Something that cannot be registered. */
+        /** Called for an object that cannot be registered. */
         default void other(Unregistrable object) {}
     }
 
@@ -295,7 +295,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** The kinds of outcomes of publishing one file. */
     enum Result {
         PUBLISHED,
-        /** The path already shows this content. */
+        /** The path already has this content. */
         ALREADY_HERE,
         /** The manifest has another content at the path, or none. */
         SUPERSEDED,
@@ -310,9 +310,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * The outcome of a change, or of publishing several files.
      *
      * @param files the outcome for each file, in order
-     * @param removed the files that lost their path and were not replaced. Some of them only made room, because a path cannot be
-     *     both a file and a directory
-     * @param hasChanged false if nothing was done. If true and a file has failed, the disk refused a name. Try again.
+     * @param removed the files that lost their path and were not replaced. Some were removed only because a path cannot
+     *     be both a file and a directory
+     * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and
+     *     the caller must retry
      */
     record Changed(List<Outcome> files, List<PublishedFile> removed, boolean hasChanged) {}
 
@@ -332,7 +333,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     sealed interface Opening {
         record Opened(OpenFile file) implements Opening {}
 
-        /** There is a file that must be hashed first. Ask again soon. */
+        /** There is a file that must be hashed first. The caller should retry soon. */
         record NotReady() implements Opening {}
 
         record NotHere() implements Opening {}

@@ -123,7 +123,7 @@ final class Publisher {
         return new Changed(outcomes, lost == null ? List.of() : lost, lost != null);
     }
 
-    /** Selects the files that the manifest has. */
+    /** Selects the files that are still registered and can be published now. */
     private List<Publishing> choose(List<Publishing> files) {
         Map<FilePath, Publishing> chosen = new LinkedHashMap<>();
         for (Publishing file : files) {
@@ -134,7 +134,8 @@ final class Publisher {
             }
         }
         for (Publishing file : chosen.values()) {
-            // If one path lies above another, the manifest changed during the checks and one of them is outdated.
+            // If one path is an ancestor of another, the manifest changed during the checks and one of them is
+            // outdated.
             for (FilePath above = file.entry.path().parent(); above != null; above = above.parent()) {
                 Publishing other = chosen.get(above);
                 if (other != null) {
@@ -299,7 +300,9 @@ final class Publisher {
             this.stamp = bytes == null ? null : bytes.stamp();
         }
 
-        /** Without this look, a switch would notice a deleted kept file only after it has changed the other paths. */
+        /**
+         * Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths.
+         */
         void statKeptFile() throws StorageException {
             if (!kept.isStillIntact(name)) {
                 stamp = null;
@@ -315,7 +318,10 @@ final class Publisher {
             return outcome == null;
         }
 
-        /** Identifies the files that will lose their name, to tell our files from those of other programs. */
+        /**
+         * Identifies the files that will lose their path, to distinguish this node's files from those of other
+         * programs.
+         */
         void recogniseOldFiles() throws InterruptedException {
             try {
                 contents.recognise(journal.get(entry.path()));

@@ -8,7 +8,7 @@ public interface PutFile extends AutoCloseable {
     /** Appends all remaining bytes. */
     void write(ByteBuffer bytes) throws StorageException;
 
-    /** Returns the whole file, which is not durable yet. Call this once. */
+    /** Returns the complete file, which is not durable yet. Call this once. */
     PendingFile finish();
 
     /** Deletes the bytes, unless {@link #finish} succeeded. Idempotent. */

@@ -52,7 +52,7 @@ final class Puts {
     private final Contents contents;
     private final AtomicInteger puts = new AtomicInteger();
     private final AtomicLong nextPut = new AtomicLong();
-    /** Whole files that are not durable yet, by the name that they will have in {@code kept/}. */
+    /** Complete files that are not durable yet, by the name that they will have in {@code kept/}. */
     private final Map<String, Written> undurable = new ConcurrentHashMap<>();
 
     /** @param maxPuts maximum number of concurrent puts */
@@ -171,7 +171,7 @@ final class Puts {
         }
     }
 
-    /** A whole file in {@code partial/}, until {@link #sync} has made it durable and moved it to {@code kept/}. */
+    /** A complete file in {@code partial/}, until {@link #sync} has made it durable and moved it to {@code kept/}. */
     private final class Written implements PendingFile {
         private final FilePath path;
         private final String name;
@@ -180,7 +180,7 @@ final class Puts {
         /** The file in {@code kept/}. */
         private volatile @Nullable PendingFile synced;
 
-        /** The change of {@code kept/} that gave the file its name there, or a later one. */
+        /** The value of {@link KeptFiles#lastChange} after the file was renamed into {@code kept/}. */
         private long nameChange;
 
         private @Nullable StorageException failure;
@@ -263,7 +263,7 @@ final class Puts {
         }
     }
 
-    /** Makes the name durable. The caller has marked the file as in use and counted the put. */
+    /** Fsyncs {@code kept/}. The caller has marked the file as in use and counted the put. */
     private PendingFile keep(Kept file, FilePath path, PrefixDigests content) throws StorageException {
         Durable result = new Durable(file, path, content.whole(), content.sizeBytes());
         boolean durable = false;
@@ -357,12 +357,12 @@ final class Puts {
         void run() throws StorageException, InterruptedException;
     }
 
-    /** A file that lies at its path and is being kept. */
+    /** A file that is already in place at its path and is being kept. */
     private final class Placing {
         private final FilePath path;
         private @Nullable Hashed found;
         private boolean hasFailedSync;
-        /** True if the file counts as a put. */
+        /** True if the file counts against the limit of concurrent puts. */
         private boolean isCounted;
 
         private @Nullable PendingFile result;

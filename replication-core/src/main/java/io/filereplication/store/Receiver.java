@@ -69,7 +69,7 @@ final class Receiver {
         }
     }
 
-    /** A whole file that is being made durable. */
+    /** A complete file that is being made durable. */
     private static final class Keeping {
         private final ReceivedFile file;
         private final PrefixDigests content;
@@ -103,7 +103,7 @@ final class Receiver {
     final class ReceivedFile implements PartialFile {
         private final FileEntry entry;
         private final String name;
-        /** The kept file, once the file is whole. */
+        /** The kept file, once the file is complete. */
         private @Nullable Kept whole;
 
         private @Nullable PrefixDigests wholeDigests;
@@ -129,7 +129,7 @@ final class Receiver {
                 whole = wholeDigests == null ? null : found;
             }
             if (whole == null) {
-                // Reserve first, so that a refused file leaves no trace.
+                // Reserve first, so that a rejected file leaves no trace.
                 SpaceReservations.Reservation reservation = parts.reserve(missingBytes());
                 try {
                     out = parts.writeback().write(Names.inPartial(name));
@@ -147,7 +147,10 @@ final class Receiver {
             isOpen = true;
         }
 
-        /** A look at a small file would take longer than to reserve too much for a moment. */
+        /**
+         * Returns the bytes to reserve. Skips the stat for small files, because reserving too much for a moment is
+         * cheaper.
+         */
         private long missingBytes() throws StorageException {
             Seen seen = entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? null : disk.stat(Names.inPartial(name));
             long here = seen == null ? 0 : seen.stamp().sizeBytes();

@@ -46,12 +46,12 @@ import org.slf4j.LoggerFactory;
  *   metrics/2026-11-22.parquet       a published file; this is its only name
  *   .filereplication/journal-4       what was published and removed ({@link Journal})
  *   .filereplication/partial/NAME    a file that is being received or put
- *   .filereplication/kept/NAME       a whole file without a path ({@link KeptFiles})
+ *   .filereplication/kept/NAME       a complete file without a path ({@link KeptFiles})
  *   .filereplication/digests/SHA256  digests of each MiB of a larger file ({@link DigestStore})
  * </pre>
  *
- * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its path.
- * Only one switch runs at a time. Published and kept files are never modified.
+ * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its
+ * path. Only one switch runs at a time. Published and kept files are never modified.
  */
 public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
@@ -135,14 +135,17 @@ public final class Store implements LocalFiles {
         }
     }
 
-    /** Makes the changes of the last process durable and completes them. {@code SwitchCrashTest} depends on this order. */
+    /**
+     * Recovers the changes of the last process: makes them durable and completes them. {@code SwitchCrashTest} depends
+     * on this order.
+     */
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();
         kept.load(journal.deleted());
         Switch.finish(disk, journal, kept, log);
         for (String name : disk.list(Names.PARTIAL)) {
-            // A file with a second name is already kept or published, so it must not be written to.
+            // A file with a second hard link is already kept or published, so it must not be written to.
             if (Names.isOwn(Names.PARTIAL, name)
                     && (name.startsWith(Puts.PUT)
                             || name.startsWith(Contents.COPY)
@@ -155,7 +158,7 @@ public final class Store implements LocalFiles {
         nameForeignFiles();
     }
 
-    /** Tells the operator about files that somebody else has put into the store's own directories. The store ignores them. */
+    /** Logs a warning about foreign files in the store's own directories. The store ignores these files. */
     private void nameForeignFiles() throws StorageException {
         List<String> foreign = new ArrayList<>();
         for (String name : disk.list(Names.OWN)) {

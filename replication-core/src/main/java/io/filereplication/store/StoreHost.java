@@ -42,7 +42,7 @@ public record StoreHost(
         Objects.requireNonNull(clock, "clock");
     }
 
-    /** Selects the files that this node needs. Answers from memory, also on the thread that applies the log. */
+    /** Selects the files that this node needs. Must not do I/O, because the apply thread also calls it. */
     @FunctionalInterface
     public interface Wanted {
         /** Returns true if this node needs the file while it is registered. */

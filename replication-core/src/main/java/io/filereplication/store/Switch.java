@@ -22,7 +22,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One step in which some paths get a new file and others lose theirs. Published names change only in this class.
+ * One crash-atomic step in which some paths get a new file and others lose theirs. Published names change only in this
+ * class.
  *
  * <pre>
  *   1  link each file that loses its path into kept/, and fsync kept/
@@ -31,11 +32,11 @@ import org.slf4j.LoggerFactory;
  *   4  rename the new files to their paths, and unlink the removed files
  * </pre>
  *
- * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has
- * changed. After a later crash, {@link #finish} repeats steps 3 and 4.
+ * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2,
+ * nothing has changed. After a later crash, {@link #finish} repeats steps 3 and 4.
  *
- * <p>Linux refuses a link to another user's file, and some file systems have no links. Such an old file is moved to {@code kept/} in step 3,
- * so its path is empty until step 4.
+ * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old
+ * file is moved to {@code kept/} in step 3, so its path is empty until step 4.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -87,7 +88,7 @@ final class Switch {
     static final class Given {
         private final PublishedFile file;
         private final String name;
-        /** True if the path already shows the file, because it was registered in place. */
+        /** True if the path already has the file, because it was registered in place. */
         private boolean isThere;
 
         private @Nullable PublishedFile replaced;
@@ -153,7 +154,10 @@ final class Switch {
         give(file, true);
     }
 
-    /** {@code isNew} is false if the journal has the switch already. Then it is too late to check if the disk allows it. */
+    /**
+     * {@code isNew} is false during recovery: the journal already has the switch, so it is too late to check that the
+     * path can be changed.
+     */
     private void give(Given file, boolean isNew) throws StorageException {
         FilePath path = file.file.path();
         List<Old> inTheWay = new ArrayList<>();
@@ -171,7 +175,7 @@ final class Switch {
         given.add(file);
     }
 
-    /** Throws if the disk would refuse to change this path. */
+    /** Throws if the file system would reject a change of this path. */
     void requireChangeable(FilePath path) throws StorageException {
         disk.requireChangeable(path.value(), writable);
     }
@@ -201,7 +205,8 @@ final class Switch {
 
     private void statTarget(Given file, List<Old> inTheWay, List<String> above) throws StorageException {
         FilePath path = file.file.path();
-        // On an unmounted disk, all paths look free. But the kept file is then missing too, and nothing is renamed.
+        // On an unmounted disk, all paths appear to be free. But the kept file is then missing too, and nothing is
+        // renamed.
         Seen seen = disk.isFree(path.value()) ? null : disk.stat(path.value());
         if (seen == null) {
             return;
@@ -309,8 +314,8 @@ final class Switch {
     }
 
     /**
-     * Marks the files whose names the disk refused to change as doubtful, because the change may have happened anyway. This
-     * process or the next one tries again.
+     * Marks a file as doubtful if its rename or unlink failed, because the operation may have taken effect anyway. This
+     * process or the next one retries.
      */
     private void doubtFailures() {
         for (Given file : given) {
@@ -333,7 +338,10 @@ final class Switch {
         return old.values().stream().mapToLong(file -> file.seen.stamp().sizeBytes());
     }
 
-    /** Repeats steps 3 and 4 of the switches after the journal's beginning, whose names may not be durable. */
+    /**
+     * Crash recovery: repeats steps 3 and 4 for the switches after the journal's beginning, because their renames may
+     * not be durable.
+     */
     static void finish(Disk disk, Journal journal, KeptFiles kept, NodeLog log) throws StorageException {
         Map<FilePath, List<PublishedFile>> before = journal.takeFormer();
         Switch last = new Switch(
@@ -370,7 +378,8 @@ final class Switch {
                 give(new Given(file, Names.of(file.entry())), false);
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.IN_THE_WAY) {
-                    // The file at the path may be ours. After this start, it could no longer be identified.
+                    // Fail the start: the file at the path may be one that this node published, and could not be
+                    // identified later.
                     throw e;
                 }
             }
