@@ -41,7 +41,7 @@ class MetricsIT {
         cluster.close();
     }
 
-    /** Lesson 28: JMX exports the counters of both nodes. */
+    /** JMX exports the counters of both nodes. */
     @Test
     void aPullIsSeenInJmxAtBothEnds() throws Exception {
         cluster.put(1, "metrics/2026/11/22.parquet", new byte[SIZE]);

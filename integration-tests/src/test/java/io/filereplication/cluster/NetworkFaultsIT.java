@@ -97,7 +97,7 @@ class NetworkFaultsIT {
                 .isPositive();
     }
 
-    /** Lesson 39: a bit that flips in transit causes a checksum mismatch, but the peer's copy is not reported as corrupt. */
+    /** A bit that flips in transit causes a checksum mismatch, but the peer's copy is not reported as corrupt. */
     @Test
     void aFlippedBitIsNoticedAndTheFileArrivesWhole() throws Exception {
         // This position in the stream is in the middle of a frame's data, far from any header.

@@ -44,7 +44,7 @@ class SecretsIT {
     private final Map<String, byte[]> expected = new TreeMap<>();
 
     /**
-     * Lesson 26: ten rotations of three steps each, while all nodes put files. At each step, a different node gets the new secrets file
+     * Ten rotations of three steps each, while all nodes put files. At each step, a different node gets the new secrets file
      * later than the others.
      */
     @Test

@@ -187,7 +187,7 @@ class SecurityIT {
         }
     }
 
-    /** Lesson 26: the three steps in the Javadoc of {@link ClusterSecrets}. Each step reaches all nodes before the next begins. */
+    /** Rotates the secret by the three steps in the Javadoc of {@link ClusterSecrets}. Each step reaches all nodes before the next begins. */
     @Test
     @Timeout(value = 5, unit = TimeUnit.MINUTES)
     void secretsRotateWhileFilesKeepComingWithoutOneRefusal() throws Exception {

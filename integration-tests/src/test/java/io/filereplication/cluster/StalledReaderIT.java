@@ -40,7 +40,7 @@ class StalledReaderIT {
     private final Map<String, byte[]> expected = new TreeMap<>();
 
     /**
-     * Lesson 27: the reader holds a permit and a thread until the stall limit, and other peers are still served. The limit is 30 s, so this
+     * The reader holds a permit and a thread until the stall limit, and other peers are still served. The limit is 30 s, so this
      * test takes 40 s.
      */
     @Test

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Lesson 42: the medium is full for a moment, so one fsync fails. Afterwards the bytes can still be read, and the next fsync succeeds,
+ * The medium is full for a moment, so one fsync fails. Afterwards the bytes can still be read, and the next fsync succeeds,
  * but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and a loop device.
  */
 class FailedFsyncIT {

@@ -10,7 +10,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Lesson 41: nodes lose their Raft log but keep their files. The new log uses the log indexes of old files again. */
+/** Nodes lose their Raft log but keep their files. The new log uses the log indexes of old files again. */
 class LogStartsAgainIT {
     @TempDir
     Path home;

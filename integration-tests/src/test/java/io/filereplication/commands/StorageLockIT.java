@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Lesson 43: a refused second opening in the same process must not release the lock on a storage root. */
+/** A refused second opening in the same process must not release the lock on a storage root. */
 class StorageLockIT {
     @TempDir
     Path home;

@@ -27,10 +27,6 @@ class ReadmeTest {
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
     private static final Pattern FAILURE = Pattern.compile("^\\| (\\d+) \\| [^|]+ \\| ([^|]+) \\|$");
 
-    /** A Javadoc comment, and the method or the head of the class after it. */
-    private static final Pattern DOCUMENTED =
-            Pattern.compile("/\\*\\*((?:(?!\\*/).)*)\\*/\\n(.*?)(?=\\n {0,4}}\\n|\\n *+/\\*\\*|\\z)", Pattern.DOTALL);
-
     private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
     private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
 
@@ -132,9 +128,9 @@ class ReadmeTest {
         assertThat(broken).isEmpty();
     }
 
-    /** Each numbered failure names test classes. In each, the Javadoc of a test that can fail says "Lesson" and the number. */
+    /** Each numbered failure names test classes. Each class must exist and have a test that can fail. */
     @Test
-    void failuresNameTestsThatKnowThem() throws Exception {
+    void failuresNameTestsThatCanFail() throws Exception {
         List<String> wrong = new ArrayList<>();
         int rows = 0;
         for (String line : Documents.read("docs/internals/failures.md").lines().toList()) {
@@ -142,7 +138,7 @@ class ReadmeTest {
             if (row.matches()) {
                 rows++;
                 for (String test : code(row.group(2))) {
-                    if (!hasTestOf(row.group(1), source(test))) {
+                    if (!hasTestThatCanFail(source(test))) {
                         wrong.add(row.group(1) + ": " + test);
                     }
                 }
@@ -153,30 +149,20 @@ class ReadmeTest {
         assertThat(wrong).isEmpty();
     }
 
-    /** The Javadoc of a class speaks for all its tests. */
-    private static boolean hasTestOf(String lesson, String source) {
-        Pattern mention = Pattern.compile("Lessons? [\\d, and]*\\b" + lesson + "\\b");
-        return DOCUMENTED
-                .matcher(source)
-                .results()
-                .filter(found -> mention.matcher(found.group(1)).find())
-                .map(found -> found.group(2).startsWith("    ") ? found.group(2) : source)
-                .anyMatch(test ->
-                        TEST.matcher(test).find() && ASSERTION.matcher(test).find());
+    private static boolean hasTestThatCanFail(String source) {
+        Matcher test = TEST.matcher(source);
+        return test.find() && ASSERTION.matcher(source).find(test.end());
     }
 
     /** Checks that the test above can fail. */
     @Test
-    void noticesLessonsWithoutATest() {
-        String test =
-                "    /** Lessons 3 and 7. */\n    @Test\n    void works() {\n        assertThat(1).isOne();\n    }\n";
+    void noticesClassesWithoutATest() {
+        String test = "    @Test\n    void works() {\n        assertThat(1).isOne();\n    }\n";
 
-        assertThat(hasTestOf("7", test)).isTrue();
-        assertThat(hasTestOf("1", test)).isFalse();
-        assertThat(hasTestOf("7", test.replace("assertThat(1).isOne()", "work()")))
-                .isFalse();
-        assertThat(hasTestOf("7", test.replace("@Test", "@Disabled"))).isFalse();
-        assertThat(hasTestOf("7", test.replace("/**", "//"))).isFalse();
+        assertThat(hasTestThatCanFail(test)).isTrue();
+        assertThat(hasTestThatCanFail("")).isFalse();
+        assertThat(hasTestThatCanFail(test.replace("assertThat(1).isOne()", "work()"))).isFalse();
+        assertThat(hasTestThatCanFail(test.replace("@Test", "@Disabled"))).isFalse();
     }
 
     /** CI does not run these commands: benchmarks, single tests, profiles. */

@@ -179,7 +179,7 @@ class ManifestClusterIT {
         return (awaitLeader() + 1) % 3;
     }
 
-    /** Lesson 9: the entries in a snapshot are not applied one by one, so listeners get one call for the whole manifest. */
+    /** The entries in a snapshot are not applied one by one, so listeners get one call for the whole manifest. */
     @Test
     void aNodeThatWasAwayGetsASnapshotAndSaysThatItsManifestWasReplaced() throws Exception {
         int away = follower();
@@ -199,7 +199,7 @@ class ManifestClusterIT {
         awaitSame(present, away);
     }
 
-    /** Lesson 9, on a node that keeps running. */
+    /** Listeners also get one call for the whole manifest if a running node installs the snapshot. */
     @Test
     void aRunningFollowerThatFellBehindGetsASnapshot() throws Exception {
         int behind = follower();
@@ -277,7 +277,7 @@ class ManifestClusterIT {
         assertNothingWasAppliedBelowTheInstalledSnapshot(3);
     }
 
-    /** Lesson 8: without a leader, the writer repeats an entry until its outcome is known. The entry takes effect once. */
+    /** Without a leader, the writer repeats an entry until its outcome is known. The entry takes effect once. */
     @Test
     void registrationsSurviveChangesOfTheLeader() throws Exception {
         int own = follower();

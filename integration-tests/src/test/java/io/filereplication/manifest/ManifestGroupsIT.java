@@ -69,7 +69,7 @@ class ManifestGroupsIT {
                 .isEqualTo(Outcome.DONE);
     }
 
-    /** Lesson 38: one node still has the old build when the new log format is enabled. */
+    /** One node still has the old build when the new log format is enabled. */
     @Test
     void anOldNodeStopsBeforeTheNewFormatAndGoesOnThereAfterItsUpgrade() throws Exception {
         build.set(2);

@@ -214,7 +214,7 @@ final class FileChangeTest {
                 .hasMessageContaining("x/y is a directory that contains x/y/z");
     }
 
-    /** Lesson 45: the old file {@code d/a} must not block the directory {@code d/a}. */
+    /** The old file {@code d/a} must not block the directory {@code d/a}. */
     @Test
     void aFileMakesRoomForADirectoryInTheSameChange() throws Exception {
         put(A, "1");

@@ -198,7 +198,7 @@ final class FileReplicationTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    /** Lesson 34: a refused put leaves no bytes, and the registered file stays. */
+    /** A refused put leaves no bytes, and the registered file stays. */
     @Test
     void aRefusedPutDropsItsBytes() throws Exception {
         node.startPulling();
@@ -213,7 +213,7 @@ final class FileReplicationTest {
         assertThat(node.published(A)).isEqualTo(BYTES);
     }
 
-    /** Lessons 8 and 34: the put times out but is committed later. Until then, this node has the only copy. */
+    /** The put times out but is committed later. Until then, this node has the only copy. */
     @Test
     void aPutWithoutAnAnswerKeepsItsBytesAndIsPublishedWhenTheLogTakesIt() throws Exception {
         node.startPulling();
@@ -268,7 +268,7 @@ final class FileReplicationTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    /** Lesson 34: the process ends after the registration and before it publishes the file. */
+    /** The process ends after the registration and before it publishes the file. */
     @Test
     void whatAnEarlierProcessPutIsPublishedByTheNext() throws Exception {
         assertThat(put(A, BYTES)).isNotDone();

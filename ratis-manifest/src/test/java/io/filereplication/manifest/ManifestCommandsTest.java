@@ -57,7 +57,7 @@ class ManifestCommandsTest {
         assertThat(heard.events).containsExactly("1.0 puts [a@1.0] deletes []", "2.0 puts [a@2.0] deletes []");
     }
 
-    /** Lesson 35: only new content changes the content's version. */
+    /** Only new content changes the content's version. */
     @Test
     void newAttributesMoveTheLsnAndNotTheVersion() {
         log.apply(put("a", "one"));
@@ -70,7 +70,7 @@ class ManifestCommandsTest {
         assertThat(heard.events).hasSize(1);
     }
 
-    /** Lesson 35: each operation in a log entry has its own version, also if the entry carries several changes. */
+    /** Each operation in a log entry has its own version, also if the entry carries several changes. */
     @Test
     void operationsOfOneLogEntryHaveDifferentVersions() {
         log.applyAll(put("a", "1").put("b", "2"), delete("b"), put("b", "2"));
@@ -165,7 +165,7 @@ class ManifestCommandsTest {
         assertThatThrownBy(() -> many.delete("one-more").in(1)).hasMessageContaining("at most 10000");
     }
 
-    /** Lesson 40: only one of {@code a} and {@code a/b} can exist on a disk. */
+    /** Only one of {@code a} and {@code a/b} can exist on a disk. */
     @Test
     void aFileAndADirectoryOfTheSameNameConflict() {
         log.applyAll(put("a/b/c", "one"), put("x", "one"), put("a/b-c", "one"));
@@ -176,7 +176,7 @@ class ManifestCommandsTest {
         assertThat(log.applyAll(put("x-y", "two"), put("a/b.c", "two"))).containsOnly(Outcome.DONE);
     }
 
-    /** Lessons 40 and 45, within one change. */
+    /** Conflicts between a file and a directory of the same name, within one change. */
     @Test
     void aChangeCanTurnAFileIntoADirectoryAndBack() {
         assertThat(log.apply(put("a", "1").put("a/b", "2"))).isEqualTo(Outcome.CONFLICT);

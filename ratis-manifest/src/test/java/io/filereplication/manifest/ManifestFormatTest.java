@@ -98,7 +98,7 @@ class ManifestFormatTest {
         assertThat(withANewField(full())).hasSize(10);
     }
 
-    /** Lesson 38: an entry that this build does not understand is never skipped. */
+    /** An entry that this build does not understand is never skipped. */
     @ParameterizedTest
     @MethodSource("entriesOfANewerBuild")
     void stopsBeforeAnEntryOfANewerBuildAndSaysWhatItNeeds(LogEntryProto newer) {
@@ -117,7 +117,7 @@ class ManifestFormatTest {
         assertThat(log.manifest.count()).isZero();
     }
 
-    /** Lesson 38: the newer build continues at the entry before which the old build stopped. */
+    /** The newer build continues at the entry before which the old build stopped. */
     @Test
     void goesOnAtTheStopAfterTheUpgrade() throws Exception {
         log.apply(put("a", "one"));
@@ -253,7 +253,7 @@ class ManifestFormatTest {
         return entry.build().toByteString();
     }
 
-    /** Lesson 30: a path is refused, never rewritten. */
+    /** A path is refused, never rewritten. */
     @ParameterizedTest
     @MethodSource("invalidPuts")
     void aChangeThatBreaksARuleIsInvalid(PutProto invalid) {
@@ -307,7 +307,7 @@ class ManifestFormatTest {
         }
     }
 
-    /** Lesson 30: names that look like temporary files are allowed. */
+    /** Names that look like temporary files are allowed. */
     @Test
     void noSuffixIsReserved() {
         for (String name : List.of("a.part", "a.tmp", "a.staged", "a.md5", "snapshot.1_2", "x/.filereplication")) {
@@ -348,7 +348,7 @@ class ManifestFormatTest {
         return out.toByteArray();
     }
 
-    /** Lesson 38: this build would lose the field, and its manifest would differ from the others for ever. */
+    /** This build would lose the field, and its manifest would differ from the others for ever. */
     @Test
     void aSnapshotWithAFieldOfANewerBuildIsNotLoaded() throws Exception {
         log.apply(new Draft().put("a", "x", Map.of("tier", "hot"), null));

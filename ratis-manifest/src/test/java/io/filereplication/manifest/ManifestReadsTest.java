@@ -53,7 +53,7 @@ class ManifestReadsTest {
         assertThat(scan("c", 4)).isEmpty();
     }
 
-    /** Lesson 29: reading page by page takes no lock, and still shows every entry that exists all the time. */
+    /** Reading page by page takes no lock, and still shows every entry that exists all the time. */
     @Test
     void whatIsThereDuringAWholeScanIsNeverSkipped() {
         for (int i = 0; i < 500; i += 2) {
@@ -78,7 +78,7 @@ class ManifestReadsTest {
         }
     }
 
-    /** Lesson 13: the next page is found even if the last entry of the page before is deleted or the manifest is replaced. */
+    /** The next page is found even if the last entry of the page before is deleted or the manifest is replaced. */
     @Test
     void aPageBehindWhatHasGoneIsThePageBehindWhereItWas() throws Exception {
         ManifestFixture log = new ManifestFixture();

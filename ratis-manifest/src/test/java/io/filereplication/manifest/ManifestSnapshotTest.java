@@ -95,7 +95,7 @@ class ManifestSnapshotTest {
         assertThat(log.manifest.isSettled()).isTrue();
     }
 
-    /** Lesson 33: otherwise the node would delete the files of its own group. */
+    /** A snapshot of another group is rejected. Otherwise the node would delete the files of its own group. */
     @Test
     void aSnapshotOfAnotherGroupIsRefused() {
         fill();
@@ -105,7 +105,7 @@ class ManifestSnapshotTest {
                 .hasMessageContaining("belongs to group");
     }
 
-    /** Lesson 9: listeners compare their files with the new manifest. */
+    /** Listeners compare their files with the new manifest. */
     @Test
     void listenersHearThatAManifestInUseWasReplaced() throws Exception {
         fill();
@@ -128,7 +128,7 @@ class ManifestSnapshotTest {
         assertThat(seen).containsExactly(log.manifest.appliedIndex());
     }
 
-    /** Lesson 29: the snapshot shows the manifest as it was when the snapshot began, without a copy. */
+    /** The snapshot shows the manifest as it was when the snapshot began, without a copy. */
     @Test
     void showsItsIndexWhateverIsAppliedWhileItIsWritten() throws Exception {
         for (int i = 0; i < 3_000; i++) {

@@ -167,7 +167,7 @@ class SnapshotFilesTest {
         }
     }
 
-    /** Lesson 33: if the log has lost its beginning and there is no snapshot, the node does not start with an empty manifest. */
+    /** If the log has lost its beginning and there is no snapshot, the node does not start with an empty manifest. */
     @Test
     void refusesToStartWithoutTheSnapshotThatTheLogNeeds() throws Exception {
         logBeginsAt(5);
@@ -317,7 +317,7 @@ class SnapshotFilesTest {
         assertThat(names()).containsExactly("snapshot.1_5", "snapshot.1_7");
     }
 
-    /** Lessons 9 and 31: the manifest is replaced in one step, its listeners are called, and it is unsettled until then. */
+    /** The manifest is replaced in one step, its listeners are called, and it is unsettled until then. */
     @Test
     void anInstalledSnapshotTakesThePlaceOfTheManifest() throws Exception {
         ManifestStateMachine machine = start();
@@ -370,7 +370,7 @@ class SnapshotFilesTest {
         assertThat(machine.manifest().isSettled()).isFalse();
     }
 
-    /** Lesson 38, for a snapshot: the node keeps its old manifest, and a newer build can load the snapshot. */
+    /** With a snapshot of a newer format, the node keeps its old manifest, and a newer build can load the snapshot. */
     @Test
     void anInstalledSnapshotOfANewerFormatStopsTheManifestWhereItIs() throws Exception {
         ManifestStateMachine machine = start();

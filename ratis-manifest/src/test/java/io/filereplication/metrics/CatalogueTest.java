@@ -35,7 +35,7 @@ class CatalogueTest {
                         assertThat(description.act()).doesNotContain("|").doesNotEndWith("."));
     }
 
-    /** Lesson 28: a counter that nothing exports is useless. */
+    /** A counter that nothing exports is useless. */
     @Test
     void everyStatisticOfThePullerIsAMetricOfItsName() {
         Map<String, Number> shown = single();
@@ -53,7 +53,7 @@ class CatalogueTest {
         assertThat(wrong).isEmpty();
     }
 
-    /** Lesson 28. Reasons and kinds are labels. There is no metric for their sum, because Prometheus can add them up. */
+    /** Reasons and kinds are labels. There is no metric for their sum, because Prometheus can add them up. */
     @Test
     void everyStatisticOfTheServerIsAMetricOfItsName() {
         Map<String, Number> shown = new HashMap<>(single());

@@ -62,7 +62,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Lesson 27: checks which threads of a real Ratis server do the work while a peer fetches a file. */
+/** Checks which threads of a real Ratis server do the work while a peer fetches a file. */
 class ServingThreadsTest {
     private static final NodeId CLIENT = NodeId.of("n1");
     private static final NodeId OTHER_CLIENT = NodeId.of("n3");

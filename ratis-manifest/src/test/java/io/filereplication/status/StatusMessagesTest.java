@@ -73,7 +73,7 @@ class StatusMessagesTest {
         assertThat(StatusMessages.decodeNode(StatusMessages.encode(status))).isEqualTo(status);
     }
 
-    /** Lesson 41: a copy counts only if the member's own manifest has the same version. */
+    /** A copy counts only if the member's own manifest has the same version. */
     @Test
     void aFileStatusComesBackAsItWasSent() {
         FileStatus both = new FileStatus(N1, 9, new Lsn(4, 1), new Lsn(4, 1));

@@ -103,7 +103,7 @@ class DataStreamServingTest {
         assertThat(stream.isOpen()).isFalse();
     }
 
-    /** Lesson 27: only a few refusals are written at a time. Further senders get no answer, so they hold no thread. */
+    /** Only a few refusals are written at a time. Further senders get no answer, so they hold no thread. */
     @Test
     void whoIsOneTooManyIsLeftWithoutAWord() throws Exception {
         DataStreamServing serving = serving(null);

@@ -113,7 +113,7 @@ abstract class DiskContract {
         }
     }
 
-    /** Lesson 4: the stamp of a file changes with each write, even if the length stays the same. */
+    /** The stamp of a file changes with each write, even if the length stays the same. */
     @Test
     void aChangeShows() throws Exception {
         try (Disk disk = disk()) {

@@ -34,7 +34,7 @@ final class MemoryDiskTest extends DiskContract {
         assertThatThrownBy(() -> disk.stat("b")).isInstanceOf(SimulatedCrash.class);
     }
 
-    /** Lesson 42: after a failed fsync the bytes can be read and the next fsync succeeds, but the disk contains zeros. */
+    /** After a failed fsync the bytes can be read and the next fsync succeeds, but the disk contains zeros. */
     @Test
     void aFailedSyncLosesBytesForGood() throws Exception {
         MemoryDisk disk = new MemoryDisk();

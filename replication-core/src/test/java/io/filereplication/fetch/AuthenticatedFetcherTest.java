@@ -27,7 +27,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertThat(peer.server().stats().bytes()).isEqualTo(bytes);
     }
 
-    /** Lesson 20: an empty file is received without a request. */
+    /** An empty file is received without a request. */
     @Test
     void receivesAnEmptyFile() throws InterruptedException {
         byte[] content = {};
@@ -37,7 +37,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertThat(network.sentRequests()).isZero();
     }
 
-    /** Lesson 16: bytes of an earlier attempt are not fetched again. */
+    /** Bytes of an earlier attempt are not fetched again. */
     @Test
     void resumesAtTheLastVerifiedChunk() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 11 * MIB + 3);
@@ -48,7 +48,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertThat(peer.server().stats().bytes()).isEqualTo(8 * MIB + 3);
     }
 
-    /** Lesson 39: damaged bytes in the partial file are found before the fetch, and do not count against the peer. */
+    /** Damaged bytes in the partial file are found before the fetch, and do not count against the peer. */
     @Test
     void findsABadPrefixOfItsOwnBeforeAByteIsSent() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
@@ -128,7 +128,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
                 .isEmpty();
     }
 
-    /** Lesson 1: bytes that fail verification are never stored. */
+    /** Bytes that fail verification are never stored. */
     @Test
     void keepsOnlyTheChunksBeforeTheFirstBadByte() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 5 * MIB);
@@ -143,7 +143,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertThat(health.hasBadCopy(PEER, entry.path())).isTrue();
     }
 
-    /** Lesson 39: after bits were flipped in transit, the peer verifies its copy and serves the file again. */
+    /** After bits were flipped in transit, the peer verifies its copy and serves the file again. */
     @Test
     void aByteFlippedOnTheWayMakesThePeerVerifyItsCopyAndNoMore() throws InterruptedException {
         byte[] content = SampleFiles.content(1, MIB);
@@ -178,7 +178,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
         assertThat(peer.reverified).hasSize(1);
     }
 
-    /** Lesson 14: a peer with an older version answers that the file is missing, and does not count as corrupt. */
+    /** A peer with an older version answers that the file is missing, and does not count as corrupt. */
     @Test
     void aPeerWithAnOlderVersionSaysThatItDoesNotHaveTheFile() throws InterruptedException {
         peer.hold("f", 5, SampleFiles.content(1, 100));

@@ -100,7 +100,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         assertThat(peer.server().stats().unprovenSessions()).isZero();
     }
 
-    /** Lesson 23: only a current member gets bytes. A node that is about to join gets <em>busy</em> and keeps its session. */
+    /** Only a current member gets bytes. A node that is about to join gets <em>busy</em> and keeps its session. */
     @Test
     void aNodeThatIsNoMemberGetsNothing() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 100);
@@ -211,7 +211,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
                 .isLessThanOrEqualTo(Duration.ofMillis(5_100).toNanos());
     }
 
-    /** Lesson 18: closing the fetcher does not wait for the timeout of a socket. */
+    /** Closing the fetcher does not wait for the timeout of a socket. */
     @Test
     void closingEndsAFetchInFlight() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 20 * MIB);
@@ -370,7 +370,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         assertThat(peer.server().stats().hellos()).isEqualTo(1);
     }
 
-    /** Lesson 26: nodes never compare their clocks, so a wrong clock stops nothing. */
+    /** Nodes never compare their clocks, so a wrong clock stops nothing. */
     @Test
     void peersADayApartExchangeFiles() throws InterruptedException {
         SteppedScheduler tomorrow = new SteppedScheduler();

@@ -40,7 +40,7 @@ class OriginFirstResolverTest {
         assertThat(candidates()).isEmpty();
     }
 
-    /** Lesson 22: a busy origin is asked last, and files are spread over the other members. */
+    /** A busy origin is asked last, and files are spread over the other members. */
     @Test
     void spreadsFilesOverTheOtherMembersWhenTheOriginIsBusy() {
         health.wasBusy(ORIGIN);
@@ -55,7 +55,7 @@ class OriginFirstResolverTest {
         assertThat(candidates()).startsWith(ORIGIN);
     }
 
-    /** Lesson 14: an origin that sent a corrupt copy is asked last for this file. */
+    /** An origin that sent a corrupt copy is asked last for this file. */
     @Test
     void asksAnOriginWithABadCopyLastForThatFile() {
         health.sentBadBytes(ORIGIN, PATH);

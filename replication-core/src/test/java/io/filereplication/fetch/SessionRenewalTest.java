@@ -258,7 +258,7 @@ class SessionRenewalTest extends FetchFixture {
         assertThat(hellos()).isEqualTo(1);
     }
 
-    /** Lesson 26: a session is replaced before its secret is removed, so that the removal causes no failure. */
+    /** A session is replaced before its secret is removed, so that the removal causes no failure. */
     @Test
     void aSessionOfWhatIsNoMoreThePrimarySecretIsNotUsedHoweverSilentThePeer(@TempDir Path directory)
             throws InterruptedException {

@@ -131,7 +131,7 @@ class PullerThreadsTest {
         scheduler.close();
     }
 
-    /** Lesson 18: closing the puller ends a fetch at once, and never delays the apply thread. */
+    /** Closing the puller ends a fetch at once, and never delays the apply thread. */
     @Test
     void closingEndsAStuckFetchAtOnceWhileTheApplyThreadGoesOn() throws InterruptedException {
         manifest.listener(puller);

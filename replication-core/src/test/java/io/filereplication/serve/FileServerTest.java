@@ -145,7 +145,7 @@ class FileServerTest {
         assertThat(node.server().stats().peers().get(CLIENT).bytes()).isEqualTo(MIB + 10L);
     }
 
-    /** Lesson 20: an empty file is acknowledged, because offset 0 is always valid. */
+    /** An empty file is acknowledged, because offset 0 is always valid. */
     @Test
     void acknowledgesAnEmptyFile() throws Exception {
         FileEntry empty = node.hold("empty", 6, new byte[0]);
@@ -172,7 +172,7 @@ class FileServerTest {
         assertThat(ask(range(2 * MIB + 10, 0))).hasSize(2);
     }
 
-    /** Lesson 14: the server compares the request with its copy before it sends. */
+    /** The server compares the request with its copy before it sends. */
     @Test
     void refusesAnyContentThatItDoesNotHave() throws Exception {
         byte[] other = SampleFiles.content(2, content.length);
@@ -286,7 +286,7 @@ class FileServerTest {
         assertThat(node.reverified).isEmpty();
     }
 
-    /** Lesson 23: each request checks the membership. */
+    /** Each request checks the membership. */
     @Test
     void refusesANodeThatIsNoMemberNow() throws Exception {
         ClientSession session = connect(CLIENT);
@@ -361,7 +361,7 @@ class FileServerTest {
         assertThat(serve(ByteBuffer.allocate(3))).containsExactly(Unproven.message());
     }
 
-    /** Lesson 27: a stranger who knows the secret and reads nothing blocks few threads, and takes no permit from members. */
+    /** A stranger who knows the secret and reads nothing blocks few threads, and takes no permit from members. */
     @Test
     void refusalsOfStrangersBeingWrittenAreFewInAllAndToOneName() throws Exception {
         ClientSession member = connect(CLIENT);
@@ -398,7 +398,7 @@ class FileServerTest {
                 .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
     }
 
-    /** Lesson 27: all open requests of five workers get their refusal, even if earlier answers are stuck. */
+    /** All open requests of five workers get their refusal, even if earlier answers are stuck. */
     @Test
     void aMemberIsToldThatItIsRefusedAsOftenAsItMayHaveRequestsOut() throws Exception {
         ClientSession one = connect(CLIENT);
@@ -451,7 +451,7 @@ class FileServerTest {
         }
     }
 
-    /** Lesson 27: the transfers of each peer and of all peers are limited. Other requests are refused as <em>busy</em>. */
+    /** The transfers of each peer and of all peers are limited. Other requests are refused as <em>busy</em>. */
     @Test
     void admitsSoManyTransfersPerPeerAndInAll() throws Exception {
         ClientSession one = connect(CLIENT);
@@ -509,7 +509,7 @@ class FileServerTest {
         assertStateIs(before);
     }
 
-    /** Lesson 27: the server gives up a stalled reader, and its thread returns to the pool. */
+    /** The server gives up a stalled reader, and its thread returns to the pool. */
     @Test
     void aStalledReaderIsGivenUp() throws Exception {
         ClientSession session = connect(CLIENT);

@@ -18,7 +18,7 @@ import org.junit.jupiter.params.provider.FieldSource;
  * The checkers find what they are there for: with one part replaced by one that has a bug of docs/internals/failures.md, some seed out of 400
  * violates what it should.
  *
- * <p>Lesson 8 (a registration that failed and nobody hears of) has no part in this module; its tests are beside the client.
+ * <p>A registration that fails unnoticed cannot occur in this module; its tests are beside the client.
  */
 final class CheckersBiteTest {
     private static final int SEEDS = 400;
@@ -30,9 +30,9 @@ final class CheckersBiteTest {
      * @param complaint what the checkers say about it, a regular expression
      * @param seed the first seed to try: the one that found it last time. Any other will do, and takes longer
      */
-    private record Bug(String lesson, Supplier<Variant> variant, String complaint, long seed) {
-        Bug(String lesson, Supplier<Variant> variant, String complaint) {
-            this(lesson, variant, complaint, 1);
+    private record Bug(String description, Supplier<Variant> variant, String complaint, long seed) {
+        Bug(String description, Supplier<Variant> variant, String complaint) {
+            this(description, variant, complaint, 1);
         }
 
         SeedRange.Result search() {
@@ -41,62 +41,62 @@ final class CheckersBiteTest {
 
         @Override
         public String toString() {
-            return lesson;
+            return description;
         }
     }
 
     private static final List<Bug> BUGS = List.of(
             new Bug(
-                    "1: bad bytes stay in the partial file and are the file next time",
+                    "bad bytes stay in the partial file and are the file next time",
                     BrokenPeers::keepsBadBytes,
                     "bytes of no registered version",
                     10),
-            new Bug("2: a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
-                    "3: an older version's bytes are continued with a newer one's",
+                    "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
                     "bytes of no registered version",
                     4),
             new Bug(
-                    "4: a file of the right size is taken for present",
+                    "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes",
                     92),
             new Bug(
-                    "6: publishing does not look at the manifest again",
+                    "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
                     "it came back",
                     75),
             new Bug(
-                    "7: a late delete removes what is registered anew",
+                    "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
                     "although it is registered",
                     20),
             new Bug(
-                    "34: what is in the way is moved away before there is anything in its place",
+                    "what is in the way is moved away before there is anything in its place",
                     BrokenFiles::makesRoomFirst,
                     "emptied although",
                     2),
-            new Bug("9: an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
+            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
             new Bug(
-                    "10: the origin never repairs itself",
+                    "the origin never repairs itself",
                     BrokenFiles::originTrustsItself,
                     "does not come to rest",
                     16),
             new Bug(
-                    "11: no fsync before the rename",
+                    "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
                     26),
             new Bug(
-                    "12: a drop looks like an enqueue to the scan",
+                    "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
                     31),
-            new Bug("13: a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("14: staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 21),
+            new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 21),
             new Bug(
-                    "14: a copy that was found to be bad is only busy",
+                    "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
                     32),
@@ -106,23 +106,23 @@ final class CheckersBiteTest {
                     "a part of a change",
                     77),
             new Bug(
-                    "15: a deleted file is asked for for ever",
+                    "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     16),
-            new Bug("16: each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 13),
-            new Bug("16: each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 43),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 13),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 43),
             new Bug(
-                    "17: what finds no room waits for a restart",
+                    "what finds no room waits for a restart",
                     BrokenManifest::dropsWhatFindsNoRoom,
                     "but lacks",
                     28),
-            new Bug("18: closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 67),
-            new Bug("19: deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
-            new Bug("19: what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
-            new Bug("20: empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 83),
-            new Bug("21: retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps", 4),
-            new Bug("22: the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 76),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 67),
+            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
+            new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 83),
+            new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps", 4),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 76),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
@@ -174,26 +174,26 @@ final class CheckersBiteTest {
                     "does not come to rest",
                     255),
             new Bug(
-                    "31: the node does not wait for its own opening",
+                    "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
                     "before the writer session was open"),
             new Bug(
-                    "33: files are removed after the log was lost",
+                    "files are removed after the log was lost",
                     BrokenManifest::hidesItsHistory,
                     "was removed although its file belongs to another history",
                     13),
             new Bug(
-                    "33: kept files are deleted after the log was lost",
+                    "kept files are deleted after the log was lost",
                     BrokenManifest::hidesItsHistory,
                     "deleted although it belongs to another history",
                     45),
             new Bug(
-                    "60: a kept file is deleted that a registered file needs",
+                    "a kept file is deleted that a registered file needs",
                     BrokenFiles::collectsNeededFiles,
                     "its kept bytes were deleted",
                     4),
             new Bug(
-                    "60: a kept file is deleted in the round in which it was promised",
+                    "a kept file is deleted in the round in which it was promised",
                     BrokenFiles::collectsPromisedFiles,
                     "in which it was promised",
                     2),
@@ -218,12 +218,12 @@ final class CheckersBiteTest {
                     "a part of a change",
                     75),
             new Bug(
-                    "61: the files of a change appear one by one",
+                    "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
                     46),
             new Bug(
-                    "61: after a start the files of a change appear one by one",
+                    "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
                     9));
@@ -242,9 +242,9 @@ final class CheckersBiteTest {
         SEARCHERS.shutdown();
     }
 
-    @ParameterizedTest(name = "lesson {0}")
+    @ParameterizedTest(name = "{0}")
     @FieldSource("BUGS")
-    void findsTheBugOfLesson(Bug bug) throws Exception {
+    void findsTheBug(Bug bug) throws Exception {
         assertThat(SEARCHES.get(bug).get().reports()).isNotEmpty();
     }
 }

@@ -252,7 +252,7 @@ final class CollectorTest {
         assertThat(isKept()).as("missing here").isTrue();
     }
 
-    /** Lesson 34: the put of this process is neither registered nor refused yet. */
+    /** The put of this process is neither registered nor refused yet. */
     @Test
     void sparesTheBytesOfAPutThatIsNotDecided() throws Exception {
         PendingFile put = put(store, "a", CONTENT);

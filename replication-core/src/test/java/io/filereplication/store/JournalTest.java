@@ -191,7 +191,7 @@ final class JournalTest {
         }
     }
 
-    /** Lesson 33: a journal of another group or of a newer build is refused and not changed. */
+    /** A journal of another group or of a newer build is refused and not changed. */
     @Test
     void refusesAnotherGroupAndANewerFormat() throws Exception {
         open().close();
@@ -258,7 +258,7 @@ final class JournalTest {
         return Objects.requireNonNull(disk.bytes(journalName()));
     }
 
-    /** Lesson 44: the old journal is deleted after the new one is durable. */
+    /** The old journal is deleted after the new one is durable. */
     @Test
     void aNewJournalTakesThePlaceOfALongOne() throws Exception {
         Journal journal = open();
@@ -278,7 +278,7 @@ final class JournalTest {
         journal.close();
     }
 
-    /** Lesson 44: after a failed fsync, the state of the old journal is unknown. A new journal gets all records. */
+    /** After a failed fsync, the state of the old journal is unknown. A new journal gets all records. */
     @Test
     void aFailedSyncBeginsANewJournal() throws Exception {
         Journal journal = open();
@@ -296,7 +296,7 @@ final class JournalTest {
         next.close();
     }
 
-    /** Lesson 44: the next process reads records that are not durable, and appends to them. */
+    /** The next process reads records that are not durable, and appends to them. */
     @Test
     void aFailedSyncOfTheLastProcessLosesNothingLater() throws Exception {
         Journal journal = open();

@@ -284,7 +284,7 @@ final class StoreFaultTest {
         next.close();
     }
 
-    /** Lesson 42: bytes after a failed fsync can still be read. The next attempt would publish them, as 8 MiB of zeros. */
+    /** Bytes after a failed fsync can still be read. The next attempt would publish them, as 8 MiB of zeros. */
     @Test
     void bytesWhoseFsyncFailedAreDeleted() throws Exception {
         MemoryDisk disk = new MemoryDisk();
@@ -305,7 +305,7 @@ final class StoreFaultTest {
         next.close();
     }
 
-    /** Lesson 42: the process is killed before it deletes the file. The next process can read the bytes and uses them. */
+    /** The process is killed before it deletes the file. The next process can read the bytes and uses them. */
     @Test
     void bytesWhoseFsyncFailedInTheLastProcessAreWrittenAgain() throws Exception {
         MemoryDisk disk = new MemoryDisk();
@@ -329,7 +329,7 @@ final class StoreFaultTest {
         last.close();
     }
 
-    /** Lesson 42: a large file is synced while it arrives. The last fsync does not report again that an earlier one failed. */
+    /** A large file is synced while it arrives. The last fsync does not report again that an earlier one failed. */
     @Test
     void aLargeFileWhoseEarlyFsyncFailedIsNeitherKeptNorPut() throws Exception {
         byte[] large = new byte[33 << 20];
@@ -354,7 +354,7 @@ final class StoreFaultTest {
         store.close();
     }
 
-    /** Lesson 42: a user has placed the file at its path to register it there, so the store must not delete it. */
+    /** A user has placed the file at its path to register it there, so the store must not delete it. */
     @Test
     void aPlacedFileWhoseFsyncFailedIsCopied() throws Exception {
         MemoryDisk disk = new MemoryDisk();
@@ -401,7 +401,7 @@ final class StoreFaultTest {
         }
     }
 
-    /** Lesson 42: the file is registered, but no journal lists it. This copy may be the only one in the cluster. */
+    /** The file is registered, but no journal lists it. This copy may be the only one in the cluster. */
     @Test
     void aFoundFileWhoseFsyncFailedIsCopied() throws Exception {
         MemoryDisk disk = new MemoryDisk();

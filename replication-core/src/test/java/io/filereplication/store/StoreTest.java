@@ -109,7 +109,7 @@ final class StoreTest {
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
     }
 
-    /** Lesson 20: empty files are received, published and served. Two paths with the same content get two files. */
+    /** Empty files are received, published and served. Two paths with the same content get two files. */
     @Test
     void filesWithEqualContentsEachGetTheirPath() throws Exception {
         List<Whole> files = new ArrayList<>();
@@ -141,7 +141,7 @@ final class StoreTest {
                 .isEqualTo(5_000);
     }
 
-    /** Lesson 1: bytes of the right length are published only if their digest matches the entry. */
+    /** Bytes of the right length are published only if their digest matches the entry. */
     @Test
     void refusesToPublishBytesWhoseDigestIsNotTheEntrys() throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
@@ -154,7 +154,7 @@ final class StoreTest {
         assertThat(disk.published()).isEmpty();
     }
 
-    /** Lesson 3: two contents of a path are received into two files, and neither is the published one. */
+    /** Two contents of a path are received into two files, and neither is the published one. */
     @Test
     void receivesEachContentInAFileOfItsOwn() throws Exception {
         pull("d/a", ONE, 1);
@@ -172,7 +172,7 @@ final class StoreTest {
         assertThat(disk.bytes("d/a")).isEqualTo(ONE);
     }
 
-    /** Lesson 16: after a restart, a large file continues where it stopped. Lesson 39: its bytes must be hashed again. */
+    /** After a restart, a large file continues where it stopped. Its bytes must be hashed again. */
     @Test
     void findsPartialBytesAgainAfterAKillAndKnowsNoDigests() throws Exception {
         FileEntry entry = entry("d/a", LARGE, 1);
@@ -238,7 +238,7 @@ final class StoreTest {
         assertThat(disk.list(Names.KEPT)).isEmpty();
     }
 
-    /** Lessons 6 and 32: a file is published only if the manifest has its entry at this moment. The order of arrival does not matter. */
+    /** A file is published only if the manifest has its entry at this moment. The order of arrival does not matter. */
     @Test
     void doesNotPublishWhatWasDeletedOrReplacedMeanwhile() throws Exception {
         FileEntry first = entry("d/a", ONE, 1);
@@ -255,7 +255,7 @@ final class StoreTest {
         assertThat(publish(store, third, LARGE).result()).isEqualTo(Result.SUPERSEDED);
     }
 
-    /** Lesson 31: during replay the manifest is out of date, so no path changes until it has caught up. */
+    /** During replay the manifest is out of date, so no path changes until it has caught up. */
     @Test
     void postponesPublishingWhileTheManifestIsLoadingOrBehind() throws Exception {
         FileEntry entry = entry("d/a", ONE, 5);
@@ -294,7 +294,7 @@ final class StoreTest {
     }
 
     /**
-     * Lessons 40 and 45: a file becomes a directory, and a directory becomes a file, in one step. The old files need no separate delete.
+     * A file becomes a directory, and a directory becomes a file, in one step. The old files need no separate delete.
      */
     @Test
     void oldFilesMakeRoomForADirectoryOrAFile() throws Exception {
@@ -314,7 +314,7 @@ final class StoreTest {
         assertThat(store.published(FilePath.of("x/y/z"))).isNull();
     }
 
-    /** Lesson 33: a file of another program is never deleted. */
+    /** A file of another program is never deleted. */
     @Test
     void keepsAForeignFileThatStoodInTheWay() throws Exception {
         disk.place(A, bytes("somebody's"));
@@ -366,7 +366,7 @@ final class StoreTest {
 
     // Verification
 
-    /** Lesson 4: a file of the right size is hashed before it is served. */
+    /** A file of the right size is hashed before it is served. */
     @Test
     void hashesAFileOfTheRightSizeBeforeBelievingInIt() throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
@@ -384,7 +384,7 @@ final class StoreTest {
         assertThat(store.open(other.path(), other.sha256(), other.sizeBytes())).isInstanceOf(Opening.NotHere.class);
     }
 
-    /** Lesson 4: hashing finds a corrupt file whose stamp is unchanged, and a good copy replaces it. */
+    /** Hashing finds a corrupt file whose stamp is unchanged, and a good copy replaces it. */
     @Test
     void findsRotByHashingAndReplacesIt() throws Exception {
         FileEntry entry = pull("d/a", ONE, 1);
@@ -452,7 +452,7 @@ final class StoreTest {
 
     // Deleting
 
-    /** Lesson 7: a late delete does not remove a file that is registered again. */
+    /** A late delete does not remove a file that is registered again. */
     @Test
     void aLateDeleteSparesWhatIsRegisteredAgain() throws Exception {
         pull("d/a", ONE, 1);
@@ -522,7 +522,7 @@ final class StoreTest {
 
     // Putting
 
-    /** Lesson 34: a put changes the published file only when it is registered. */
+    /** A put changes the published file only when it is registered. */
     @Test
     void aPutLeavesThePublishedFileAloneUntilItIsRegistered() throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
@@ -652,7 +652,7 @@ final class StoreTest {
     // A manifest of another log
 
     /**
-     * Lessons 33 and 41: after the loss of the Raft directory, the log starts again. A log index says nothing about files of the old log,
+     * After the loss of the Raft directory, the log starts again. A log index says nothing about files of the old log,
      * so the store compares contents.
      */
     @Test
@@ -732,7 +732,7 @@ final class StoreTest {
         return found;
     }
 
-    /** Lesson 33: files of another group are refused and not changed. */
+    /** Files of another group are refused and not changed. */
     @Test
     void refusesTheFilesOfAnotherGroup() throws Exception {
         pull("d/a", ONE, 1);

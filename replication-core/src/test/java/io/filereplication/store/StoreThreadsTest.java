@@ -97,7 +97,7 @@ final class StoreThreadsTest {
         }
     }
 
-    /** Lesson 11: a file is durable before the store reports it as published, with any number of threads. */
+    /** A file is durable before the store reports it as published, with any number of threads. */
     @ParameterizedTest
     @ValueSource(longs = {40, 150, 333, 700, 100_000})
     void whatAnyThreadPublishedSurvivesTheLossOfPower(long step) throws Exception {

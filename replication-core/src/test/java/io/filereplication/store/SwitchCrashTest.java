@@ -27,7 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Lesson 11: the process is killed, or the power fails, after each step of a switch, of the repair at the next start, and of a new journal.
+ * The process is killed, or the power fails, after each step of a switch, of the repair at the next start, and of a new journal.
  * A second crash follows at each later step. After each crash, every path has the file that the journal lists, no deleted file is back, and
  * no promised or foreign file is lost.
  */

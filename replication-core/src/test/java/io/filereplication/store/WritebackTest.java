@@ -75,7 +75,7 @@ final class WritebackTest {
         STAYS
     }
 
-    /** Lesson 42: each step fails in turn. The operating system reports a failed fsync only once. */
+    /** Each step fails in turn. The operating system reports a failed fsync only once. */
     @ParameterizedTest
     @EnumSource(End.class)
     void afterAnyFailureTheNextAttemptIsDurable(End end) throws Exception {

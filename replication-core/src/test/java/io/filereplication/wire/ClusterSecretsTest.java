@@ -137,7 +137,7 @@ class ClusterSecretsTest {
         assertThatThrownBy(() -> ClusterSecrets.fromFile(dir.resolve("none"))).isInstanceOf(IOException.class);
     }
 
-    /** Lesson 26: a changed file is read again. An invalid or missing file changes nothing. */
+    /** A changed file is read again. An invalid or missing file changes nothing. */
     @Test
     void aChangedFileIsReadAgainWithinASecond() throws IOException {
         AtomicLong now = new AtomicLong();

@@ -273,7 +273,7 @@ class HandshakeTest {
         assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 1);
     }
 
-    /** Lesson 38: a request of an unknown version is recognized as such and not misread. */
+    /** A request of an unknown version is recognized as such and not misread. */
     @Test
     void aRequestOfANewerVersionIsAuthenticButNotTheSessions() throws WireException {
         ClientHandshake handshake = wired.hello();

@@ -22,7 +22,7 @@ class KeyScheduleTest {
         return HexFormat.of().formatHex(tag.array());
     }
 
-    /** Lesson 24: each kind of message and each direction has its own key, which depends on all parameters of the session. */
+    /** Each kind of message and each direction has its own key, which depends on all parameters of the session. */
     @Test
     void everyInputMakesAnotherKey() {
         byte[] x = Wired.bytes(32, 1);

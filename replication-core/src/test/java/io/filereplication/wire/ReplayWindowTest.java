@@ -39,7 +39,7 @@ class ReplayWindowTest {
         assertThat(window.accept(Long.MAX_VALUE)).isFalse();
     }
 
-    /** Lesson 25: a counter is remembered as long as it could be accepted again. */
+    /** A counter is remembered as long as it could be accepted again. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
     void agreesWithASetThatForgetsNothing(long seed) {

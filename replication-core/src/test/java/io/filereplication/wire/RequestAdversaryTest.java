@@ -50,7 +50,7 @@ class RequestAdversaryTest {
         assertThat(wired.server.unproven()).isEqualTo(unproven);
     }
 
-    /** Lesson 23: the tag covers every field. The item begins at 32 with flags, path length and path "a/b". */
+    /** The tag covers every field. The item begins at 32 with flags, path length and path "a/b". */
     @ParameterizedTest(name = "{0}")
     @CsvSource({
         "version, 4",
@@ -77,7 +77,7 @@ class RequestAdversaryTest {
                 Kind.FORGED);
     }
 
-    /** Lesson 23: no request is accepted twice. */
+    /** No request is accepted twice. */
     @Test
     void aReplayedRequestIsRefused() throws WireException {
         byte[] heard = fresh();
@@ -118,7 +118,7 @@ class RequestAdversaryTest {
         assertRefused(message -> held, Kind.FORGED);
     }
 
-    /** Lesson 24: the MAC of one kind of message is invalid for all other kinds. */
+    /** The MAC of one kind of message is invalid for all other kinds. */
     @Test
     void anAnswersTagIsNoRequestsTag() throws WireException {
         SessionKeys keys = Wired.keys(10);

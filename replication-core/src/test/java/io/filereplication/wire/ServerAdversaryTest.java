@@ -230,7 +230,7 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
                         at -> Wired.copy(at.serve(at.request()).get(0))));
     }
 
-    /** Lesson 23: all attackers get the same eight bytes. */
+    /** All attackers get the same eight bytes. */
     @ParameterizedTest(name = "{0}")
     @MethodSource("unproven")
     void isRefusedUniformlyAndLeavesNoTrace(String name, ProofFailure expected, Attack attack) throws Exception {

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerSessionsTest {
     private final Wired wired = new Wired();
 
-    /** Lesson 27: the number of unproven sessions is limited, and they never replace a proven one. */
+    /** The number of unproven sessions is limited, and they never replace a proven one. */
     @Test
     void aFloodOfHellosDisplacesNoProvenSession() throws WireException {
         ClientSession proven = wired.connect();
@@ -217,7 +217,7 @@ class ServerSessionsTest {
         assertThat(wired.server.unproven() + wired.server.proven()).isZero();
     }
 
-    /** Lesson 26: secrets rotate without downtime. The removal of a secret ends its sessions. */
+    /** Secrets rotate without downtime. The removal of a secret ends its sessions. */
     @Test
     void aSecretRotatesWithoutDowntime(@TempDir Path dir) throws Exception {
         Path file = dir.resolve("secrets");

@@ -56,7 +56,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
         return Stream.generate(() -> message).limit(count).toList();
     }
 
-    /** Lesson 27: messages that can be repeated without limit take no permits from new hellos. */
+    /** Messages that can be repeated without limit take no permits from new hellos. */
     @Test
     void aHelloIsAnsweredWhileAnOutsiderHoldsEveryPlaceThatHeCanHaveAgainAndAgain() throws Exception {
         State state = state();

@@ -21,8 +21,8 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Failures of liveness in docs/internals/failures.md that the puller prevents, by number. */
-class PullerLivenessLessonsTest {
+/** Failures of liveness in docs/internals/failures.md that the puller prevents. */
+class PullerLivenessTest {
     private static final byte[] CONTENT = content("some content");
     private static final int SMALL_DISK = 8 << 20;
 
@@ -33,7 +33,7 @@ class PullerLivenessLessonsTest {
         node.close();
     }
 
-    /** Lesson 14. */
+    /** Guards against: a corrupt or stale origin is always asked first and blocks healthy peers. */
     @Test
     void aCorruptOriginIsAskedLastFromThenOn() {
         node.fetcher.always(A, ScriptedFetcher.sendsWrongBytes());
@@ -46,7 +46,7 @@ class PullerLivenessLessonsTest {
         node.assertHere(entry);
     }
 
-    /** Lesson 15. */
+    /** Guards against: a file is deleted during catch-up, and readiness stays closed until a restart. */
     @Test
     void aFileDeletedDuringCatchUpDoesNotKeepReadinessClosed() {
         node.manifest.register(PATH, CONTENT, A);
@@ -60,7 +60,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.count("missing")).isZero();
     }
 
-    /** Lesson 16: the next attempt resumes the fetch, also from another peer. */
+    /** The next attempt resumes the fetch, also from another peer. */
     @Test
     void everyAttemptContinuesWhereTheLastOneStopped() {
         byte[] big = new byte[(5 << 20) + 1];
@@ -86,7 +86,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.count("pulled_bytes")).isEqualTo(big.length);
     }
 
-    /** Lesson 16: after a restart, the fetch resumes at the last whole chunk. */
+    /** After a restart, the fetch resumes at the last whole chunk. */
     @Test
     void aRestartContinuesReceivedBytesAtTheLastWholeChunk() {
         byte[] big = new byte[3 << 20];
@@ -102,7 +102,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.count("resumed")).isEqualTo(1);
     }
 
-    /** Lesson 16: a completely received file needs no peer. */
+    /** A completely received file needs no peer. */
     @Test
     void aWholeFileIsPublishedWithoutAFetch() {
         FileEntry entry = FakeManifest.entry(PATH, CONTENT, A, new Lsn(0, 0));
@@ -114,7 +114,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.fetcher.asked).isEmpty();
     }
 
-    /** Lesson 17. */
+    /** Guards against: an entry that a full queue dropped waits for a restart. */
     @Test
     void whatFoundNoRoomInTheQueueIsFoundByAScanWithoutARestart() {
         OneNode small = new OneNode(settings -> settings.queueSize(2).workers(1));
@@ -137,7 +137,7 @@ class PullerLivenessLessonsTest {
         }
     }
 
-    /** Lesson 19: the file is deleted while its pull waits for the next attempt. Its partial bytes are deleted, too. */
+    /** The file is deleted while its pull waits for the next attempt. Its partial bytes are deleted, too. */
     @Test
     void receivedBytesOfADeletedFileGoWithTheNextScan() {
         byte[] big = new byte[(2 << 20) + 1];
@@ -159,7 +159,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.files.partial()).isEmpty();
     }
 
-    /** Lesson 19: the last process did not finish its deletes. */
+    /** The last process did not finish its deletes. */
     @Test
     void aScanFindsDeletesOfAnEarlierProcessAndAbandonedBytes() {
         FileEntry deleted = FakeManifest.entry(PATH, CONTENT, A, new Lsn(2, 0));
@@ -176,7 +176,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.heard).contains("removed " + deleted.version());
     }
 
-    /** Lesson 20. */
+    /** Guards against: empty files are refused as a bad offset. */
     @Test
     void emptyFilesReplicate() {
         node.candidates.clear();
@@ -186,7 +186,7 @@ class PullerLivenessLessonsTest {
         node.assertHere(entry);
     }
 
-    /** Lesson 21. */
+    /** Guards against: retries sleep inside workers, without jitter: four bad files stall the pool. */
     @Test
     void badFilesDoNotHoldTheWorkersWhileTheyWaitForTheirRetry() {
         node.fetcher.always(
@@ -204,7 +204,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.count("missing")).isEqualTo(8);
     }
 
-    /** Lesson 21: the pauses are random. */
+    /** The pauses are random. */
     @Test
     void pausesDoubleUpToTheirCeilingAndJitter() {
         Backoff backoff = new Backoff(new java.util.Random(1));
@@ -220,7 +220,7 @@ class PullerLivenessLessonsTest {
         assertThat(seen).doesNotHaveDuplicates();
     }
 
-    /** Lesson 34: the registration publishes the bytes of a local put without a fetch. */
+    /** The registration publishes the bytes of a local put without a fetch. */
     @Test
     void aPutIsPublishedFromItsOwnBytesWhenItsRegistrationIsApplied() {
         node.candidates.clear();
@@ -234,7 +234,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.count("pulled_bytes")).isZero();
     }
 
-    /** Lesson 31: during replay, a file that was registered and later deleted is never fetched. */
+    /** During replay, a file that was registered and later deleted is never fetched. */
     @Test
     void replayedEntriesAreNotPulledOneByOne() {
         node.puller.start();
@@ -250,7 +250,7 @@ class PullerLivenessLessonsTest {
         assertThat(node.fetcher.asked).hasSize(1);
     }
 
-    /** Lesson 19: a scan that waits for space must not delay the scan that finds deleted files. */
+    /** A scan that waits for space must not delay the scan that finds deleted files. */
     @Test
     void aDiskThatIsFullAtTheStartIsFreedByTheFirstRemovals() {
         byte[] large = new byte[4 << 20];
@@ -276,7 +276,7 @@ class PullerLivenessLessonsTest {
                 .isEmpty();
     }
 
-    /** Lesson 19: only a scan finds expired kept files and unwanted partial files, so scans continue while the disk is full. */
+    /** Only a scan finds expired kept files and unwanted partial files, so scans continue while the disk is full. */
     @Test
     void whileTheDiskIsFullEveryScanLooksForWhatCanBeDropped() {
         try (OneNode small = new OneNode(settings -> settings.queueSize(2), new MemoryDisk(SMALL_DISK))) {

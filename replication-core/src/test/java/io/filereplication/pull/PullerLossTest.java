@@ -22,8 +22,8 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Lost or wrong data and false readiness: failures in docs/internals/failures.md that the puller prevents, by number. */
-class PullerLossLessonsTest {
+/** Lost or wrong data and false readiness: failures in docs/internals/failures.md that the puller prevents. */
+class PullerLossTest {
     private static final byte[] OLD = content("the old content");
     private static final byte[] NEW = content("the new content");
 
@@ -34,7 +34,7 @@ class PullerLossLessonsTest {
         node.close();
     }
 
-    /** Lesson 1. */
+    /** Guards against: bytes that failed verification stay in the partial file, and the next attempt publishes them. */
     @Test
     void bytesThatFailedVerificationAreNeverTakenForTheFinishedFile() {
         node.fetcher.has(B, NEW);
@@ -50,7 +50,7 @@ class PullerLossLessonsTest {
         assertThat(node.fetcher.reported).containsExactly(A);
     }
 
-    /** Lesson 1: partial bytes of the last process have the right length and the wrong content. */
+    /** Partial bytes of the last process have the right length and the wrong content. */
     @Test
     void aPartialFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
         FileEntry entry = FakeManifest.entry(PATH, NEW, A, new Lsn(0, 0));
@@ -63,7 +63,7 @@ class PullerLossLessonsTest {
         assertThat(node.count("checksum_mismatch")).isZero();
     }
 
-    /** Lesson 2. */
+    /** Guards against: no peer is known, and readiness opens with nothing pulled. */
     @Test
     void withoutPeersAFileStaysMissingAndReadinessClosedUntilThereAreSome() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
@@ -83,7 +83,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** Lesson 3. */
+    /** Guards against: a resumed fetch mixes the contents of two files. */
     @Test
     void resumeHashesAndContinuesThePartialBytesNeverThePublishedOnes() {
         byte[] before = new byte[3 << 20];
@@ -107,7 +107,7 @@ class PullerLossLessonsTest {
         assertThat(node.count("resumed_bytes")).isEqualTo(1 << 20);
     }
 
-    /** Lesson 4. */
+    /** Guards against: a file of the right size is trusted without hashing. */
     @Test
     void aLocalFileOfTheRightSizeIsHashedBeforeItCountsAsPresent() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
@@ -118,7 +118,7 @@ class PullerLossLessonsTest {
         node.assertHere(entry);
     }
 
-    /** Lesson 4: the new version has the same size. */
+    /** The new version has the same size. */
     @Test
     void anUpdateOfEqualSizeIsPulled() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
@@ -132,7 +132,7 @@ class PullerLossLessonsTest {
         assertThat(node.heard).contains("replaced " + old.version() + " by " + updated.version());
     }
 
-    /** Lesson 5. */
+    /** Guards against: an update during a pull is dropped as a duplicate. */
     @Test
     void anUpdateWhileTheSamePathIsInFlightSupersedesTheOldContent() {
         node.started();
@@ -151,7 +151,7 @@ class PullerLossLessonsTest {
         assertThat(node.count("pulled_bytes")).as("the old fetch was cancelled").isEqualTo(NEW.length);
     }
 
-    /** Lesson 6: the bytes are kept like those of every deleted file, and then a scan deletes them. */
+    /** The bytes are kept like those of every deleted file, and then a scan deletes them. */
     @Test
     void aDeleteStopsARunningPullBeforeItIsPublished() {
         node.started();
@@ -171,7 +171,7 @@ class PullerLossLessonsTest {
         assertThat(node.files.kept()).isEmpty();
     }
 
-    /** Lesson 6: the pull is still queued. */
+    /** The pull is still queued. */
     @Test
     void aDeleteRemovesAQueuedPull() {
         node.started();
@@ -183,7 +183,7 @@ class PullerLossLessonsTest {
         assertThat(node.fetcher.asked).isEmpty();
     }
 
-    /** Lesson 7: a file is removed only if the manifest has no entry for its path at this moment. */
+    /** A file is removed only if the manifest has no entry for its path at this moment. */
     @Test
     void aDeleteLeavesAFileThatWasRegisteredAgainMeanwhile() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
@@ -197,7 +197,7 @@ class PullerLossLessonsTest {
         assertThat(node.removed).isEmpty();
     }
 
-    /** Lesson 7: the same content is registered again, and no peer can send it. */
+    /** The same content is registered again, and no peer can send it. */
     @Test
     void aDeleteLeavesTheOnlyCopyOfContentThatIsRegisteredAgain() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
@@ -211,7 +211,7 @@ class PullerLossLessonsTest {
         assertThat(node.fetcher.asked).isEmpty();
     }
 
-    /** Lesson 7: the file is registered again while the removal changes names on the disk. The kept copy is published without a fetch. */
+    /** The file is registered again while the removal changes names on the disk. The kept copy is published without a fetch. */
     @Test
     void aFileThatIsRegisteredAgainWhileItIsBeingRemovedIsHereInTheEnd() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
@@ -234,7 +234,7 @@ class PullerLossLessonsTest {
                         "removed " + old.version(), "published " + again.get(0).version());
     }
 
-    /** Lesson 9. */
+    /** Guards against: after an installed snapshot, new files are not pulled, and deleted files stay. */
     @Test
     void whatASnapshotBringsIsPulledAndWhatItLacksIsRemoved() {
         FilePath gone = FilePath.of("db/t/gone");
@@ -256,7 +256,7 @@ class PullerLossLessonsTest {
         assertThat(node.heard).containsSubsequence("ready true", "ready false", "ready true");
     }
 
-    /** Lesson 9: a scan is requested before the new manifest is ready. Removals must not wait for the next periodic scan. */
+    /** A scan is requested before the new manifest is ready. Removals must not wait for the next periodic scan. */
     @Test
     void whatASnapshotLacksIsRemovedThoughTheScanWasAskedForBeforeItWasInPlace() {
         FilePath gone = FilePath.of("db/t/gone");
@@ -273,7 +273,7 @@ class PullerLossLessonsTest {
         node.assertNotHere(gone);
     }
 
-    /** Lesson 9: a missing file is not in the snapshot, so readiness no longer needs the file. */
+    /** A missing file is not in the snapshot, so readiness no longer needs the file. */
     @Test
     void readinessDoesNotWaitForWhatTheSnapshotLacks() {
         node.manifest.register(PATH, OLD, A);
@@ -286,7 +286,7 @@ class PullerLossLessonsTest {
         assertThat(node.count("missing")).isZero();
     }
 
-    /** Lesson 10. */
+    /** Guards against: the origin loses its copy and never repairs it, or all replicas delete theirs. */
     @Test
     void anOriginThatLostItsCopyPullsItFromAPeer() {
         FileEntry entry = node.manifest.register(PATH, NEW, SELF);
@@ -295,7 +295,7 @@ class PullerLossLessonsTest {
         node.assertHere(entry);
     }
 
-    /** Lesson 12: an entry counts as queued only if the queue has accepted the entry. */
+    /** An entry counts as queued only if the queue has accepted the entry. */
     @Test
     void anEntryThatFindsNoRoomIsNeverCountedAsEnqueued() {
         OneNode small = new OneNode(settings -> settings.queueSize(1).workers(1));
@@ -311,7 +311,7 @@ class PullerLossLessonsTest {
         }
     }
 
-    /** Lesson 13. */
+    /** Guards against: an error in a scan, or a file that no peer can send, keeps readiness closed for ever. */
     @Test
     void aScanThatBreaksOffIsRepeated() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
@@ -329,7 +329,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** Lesson 13: a file that no peer can send is reported as unavailable. A setting decides if such a file keeps readiness closed. */
+    /** A file that no peer can send is reported as unavailable. A setting decides if such a file keeps readiness closed. */
     @Test
     void anUnavailableFileKeepsReadinessClosedOnlyWhereThatIsSet() {
         for (boolean blocks : new boolean[] {true, false}) {
@@ -353,7 +353,7 @@ class PullerLossLessonsTest {
     }
 
     /**
-     * Lesson 31: replay announces an old delete before the newer registration. Until the writer session is open, the puller removes no file
+     * Replay announces an old delete before the newer registration. Until the writer session is open, the puller removes no file
      * and drops no bytes. The bytes can belong to a put of the last process whose registration is not applied yet.
      */
     @Test
@@ -378,7 +378,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.problem()).isEmpty();
     }
 
-    /** Lesson 32: the manifest still has an older version, which a peer could send. A verification must not replace the newer file. */
+    /** The manifest still has an older version, which a peer could send. A verification must not replace the newer file. */
     @Test
     void aStaleManifestDoesNotReplaceANewerFile() {
         FileEntry newer = FakeManifest.entry(PATH, NEW, A, new Lsn(5, 0));
@@ -401,7 +401,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** Lesson 33: the Raft directory was restored from a backup that is older than the files. */
+    /** The Raft directory was restored from a backup that is older than the files. */
     @Test
     void filesYoungerThanTheManifestStopEveryRemovalUntilAnOperatorTrustsIt() throws StorageException {
         FilePath other = FilePath.of("other");
@@ -427,7 +427,7 @@ class PullerLossLessonsTest {
         assertThat(node.removed).containsExactlyInAnyOrder(PATH, older, other);
     }
 
-    /** Lesson 33: after the log has passed the versions of the files, they look valid. The files must stay protected after a restart. */
+    /** After the log has passed the versions of the files, they look valid. The files must stay protected after a restart. */
     @Test
     void filesOfAnotherManifestStayUntouchedByLaterProcessesToo() {
         node.files.has(FakeManifest.entry(PATH, NEW, A, new Lsn(5_000, 0)), NEW);
@@ -448,7 +448,7 @@ class PullerLossLessonsTest {
     }
 
     /**
-     * Lesson 41: the new log uses the version of an old file for another content. Another old file has a version beyond the end of the new
+     * The new log uses the version of an old file for another content. Another old file has a version beyond the end of the new
      * log. Both files are replaced and kept.
      */
     @Test
@@ -472,7 +472,7 @@ class PullerLossLessonsTest {
     }
 
     /**
-     * Lessons 33 and 41: the Raft directory was deleted, and the new log has passed the versions of the files, so that they look valid.
+     * The Raft directory was deleted, and the new log has passed the versions of the files, so that they look valid.
      * Nothing is removed, also after restarts, until an operator accepts the new log.
      */
     @Test
@@ -506,7 +506,7 @@ class PullerLossLessonsTest {
         assertThat(node.removed).containsExactly(old.path(), FilePath.of("young1"));
     }
 
-    /** Lessons 33 and 41: a running node joins a cluster that has another log. */
+    /** A running node joins a cluster that has another log. */
     @Test
     void anInstalledSnapshotOfAnotherHistoryRemovesNothing() {
         node.started();
@@ -538,7 +538,7 @@ class PullerLossLessonsTest {
         node.assertHere(entry);
     }
 
-    /** Lesson 37. */
+    /** Guards against: a partitioned node with an old manifest says that it is ready. */
     @Test
     void readinessStaysClosedUntilTheWriterSessionIsOpen() {
         node.puller.start();
@@ -551,7 +551,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** Lesson 39: the peer answers that the partial bytes are wrong. No peer is reported as corrupt. */
+    /** The peer answers that the partial bytes are wrong. No peer is reported as corrupt. */
     @Test
     void aBadTailOfOurOwnBlamesNobody() {
         byte[] big = new byte[(2 << 20) + 5];
@@ -572,7 +572,7 @@ class PullerLossLessonsTest {
         assertThat(node.fetcher.reported).isEmpty();
     }
 
-    /** Lessons 2 and 13: a failed file stays missing and keeps readiness closed until the file is here. */
+    /** A failed file stays missing and keeps readiness closed until the file is here. */
     @Test
     void aFailedFileStaysKnownAndIsTriedAgainByItself() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
@@ -627,7 +627,7 @@ class PullerLossLessonsTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** Lesson 32: the delete is applied between the last check of the manifest and the rename. */
+    /** The delete is applied between the last check of the manifest and the rename. */
     @Test
     void aFileThatIsDeletedWhileItIsBeingPublishedIsRemoved() {
         node.fetcher.has(A, NEW);
@@ -659,7 +659,7 @@ class PullerLossLessonsTest {
         node.assertHere(own);
     }
 
-    /** Lesson 10: an unreadable file counts as corrupt. */
+    /** An unreadable file counts as corrupt. */
     @Test
     void aFileThatCannotBeReadAnyMoreIsPulledFromAPeer() {
         node.fetcher.has(A, NEW);
