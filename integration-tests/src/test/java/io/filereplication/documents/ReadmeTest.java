@@ -161,7 +161,8 @@ class ReadmeTest {
 
         assertThat(hasTestThatCanFail(test)).isTrue();
         assertThat(hasTestThatCanFail("")).isFalse();
-        assertThat(hasTestThatCanFail(test.replace("assertThat(1).isOne()", "work()"))).isFalse();
+        assertThat(hasTestThatCanFail(test.replace("assertThat(1).isOne()", "work()")))
+                .isFalse();
         assertThat(hasTestThatCanFail(test.replace("@Test", "@Disabled"))).isFalse();
     }
 

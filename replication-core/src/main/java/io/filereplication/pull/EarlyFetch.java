@@ -191,7 +191,7 @@ final class EarlyFetch {
     private void fetch(NodeId requester, List<Item> items) throws InterruptedException {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<PullAttempt> open = new ArrayDeque<>();
-        List<Item> whole = new ArrayList<>();
+        List<Item> complete = new ArrayList<>();
         List<LocalFiles.Whole> received = new ArrayList<>();
         try {
             for (Item item : items) {
@@ -210,8 +210,8 @@ final class EarlyFetch {
             for (int i = 0; i < items.size(); i++) {
                 PullAttempt attempt = attempts.get(i);
                 if (attempt.verdict() == Verdict.COMPLETE) {
-                    whole.add(items.get(i));
-                    received.add(attempt.whole());
+                    complete.add(items.get(i));
+                    received.add(attempt.complete());
                 } else {
                     attempt.closePartial();
                 }
@@ -226,7 +226,7 @@ final class EarlyFetch {
         } finally {
             attempts.forEach(PullAttempt::closePartial);
         }
-        promise(whole);
-        whole.forEach(item -> queue.foundKept(item.entry));
+        promise(complete);
+        complete.forEach(item -> queue.foundKept(item.entry));
     }
 }

@@ -162,7 +162,7 @@ final class PublishQueue {
     /** Schedules a retry after a storage failure. */
     void failed(Pull pull, @Nullable StorageException reason) {
         if (reason != null && reason.kind() == StorageException.Kind.NO_ROOM) {
-            queue.noRoom(pull, String.valueOf(reason.getMessage()));
+            queue.noSpace(pull, String.valueOf(reason.getMessage()));
         } else {
             queue.retry(pull, noted(pull.entry, reason));
         }

@@ -89,7 +89,7 @@ final class Pull {
     /** True if every member has responded that it does not have the file. */
     boolean unavailable;
     /** True if the last try failed for lack of disk space. */
-    boolean withoutRoom;
+    boolean withoutSpace;
     /** True if renaming the kept file to its path has failed repeatedly. */
     boolean blocked;
 

@@ -363,7 +363,7 @@ final class PullAttempt {
     }
 
     /** The file, if the verdict is {@link Verdict#COMPLETE}. */
-    LocalFiles.Whole whole() {
+    LocalFiles.Whole complete() {
         return new LocalFiles.Whole(partial(), Objects.requireNonNull(digests, "not verified"));
     }
 

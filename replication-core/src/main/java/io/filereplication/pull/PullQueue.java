@@ -265,7 +265,7 @@ final class PullQueue {
         for (Pull pull : taken) {
             leave(pull);
             pull.startsAt = null;
-            pull.withoutRoom = false;
+            pull.withoutSpace = false;
             pull.become(State.FETCHING, "a worker is free");
         }
         return taken;
@@ -514,10 +514,10 @@ final class PullQueue {
     }
 
     /** Retries with exponential backoff after the file did not fit on the disk. Smaller files may still fit. */
-    synchronized void noRoom(Pull pull, String reason) {
+    synchronized void noSpace(Pull pull, String reason) {
         if (!pull.hasEnded()) {
             markMissing(pull);
-            pull.withoutRoom = true;
+            pull.withoutSpace = true;
             awaitRetry(pull, shortPause(pull.uncounted++), reason);
         }
     }
@@ -594,7 +594,7 @@ final class PullQueue {
      */
     synchronized void blocked(Pull pull) {
         if (!pull.hasEnded()) {
-            pull.blocked = !pull.withoutRoom && pull.attempts >= config.attempts();
+            pull.blocked = !pull.withoutSpace && pull.attempts >= config.attempts();
             readiness.update(pull);
         }
     }
@@ -695,7 +695,7 @@ final class PullQueue {
             count(numbers, PullNumber.IN_FLIGHT, pull.state().isInFlight());
             count(numbers, PullNumber.MISSING, pull.missing);
             count(numbers, PullNumber.UNAVAILABLE, pull.unavailable);
-            count(numbers, PullNumber.WITHOUT_ROOM, pull.withoutRoom);
+            count(numbers, PullNumber.WITHOUT_ROOM, pull.withoutSpace);
             count(numbers, PullNumber.BLOCKED, pull.blocked);
             count(
                     numbers,

@@ -156,24 +156,24 @@ final class PullWorker {
     }
 
     private void fetch(Deque<PullAttempt> open) throws InterruptedException {
-        List<PullAttempt> whole = new ArrayList<>();
+        List<PullAttempt> complete = new ArrayList<>();
         try {
             for (PullAttempt attempt : open) {
                 attempt.begin();
             }
-            concludeEnded(open, whole);
+            concludeEnded(open, complete);
             while (!open.isEmpty()) {
                 PullAttempt.fetchFromNextPeer(attemptContext, open);
-                concludeEnded(open, whole);
-                keep(whole);
+                concludeEnded(open, complete);
+                keep(complete);
             }
         } catch (RuntimeException e) {
             log.error(LOG, "a pull failed unexpectedly; this counts as a failed attempt", e);
             abort(open, Verdict.RETRY, "an unexpected failure");
         } finally {
             abort(open, Verdict.STOPPED, "interrupted");
-            concludeEnded(open, whole);
-            keep(whole);
+            concludeEnded(open, complete);
+            keep(complete);
         }
     }
 
@@ -185,13 +185,13 @@ final class PullWorker {
         }
     }
 
-    private void concludeEnded(Deque<PullAttempt> open, List<PullAttempt> whole) {
+    private void concludeEnded(Deque<PullAttempt> open, List<PullAttempt> complete) {
         for (Iterator<PullAttempt> each = open.iterator(); each.hasNext(); ) {
             PullAttempt attempt = each.next();
             if (attempt.hasEnded()) {
                 each.remove();
                 try {
-                    conclude(attempt, whole);
+                    conclude(attempt, complete);
                 } catch (RuntimeException e) {
                     log.error(LOG, "a step after an attempt at {} failed", attempt.pull.entry.version(), e);
                 }
@@ -200,13 +200,13 @@ final class PullWorker {
     }
 
     /** Acts on the verdict of an attempt. */
-    private void conclude(PullAttempt attempt, List<PullAttempt> whole) {
+    private void conclude(PullAttempt attempt, List<PullAttempt> complete) {
         Pull pull = attempt.pull;
         if (pull.unavailable != isUnavailable(pull)) {
             queue.setUnavailable(pull, !pull.unavailable);
         }
         switch (attempt.verdict()) {
-            case COMPLETE -> whole.add(attempt);
+            case COMPLETE -> complete.add(attempt);
             case HERE -> {
                 counters.add(PullNumber.SKIPPED_LOCAL);
                 queue.end(pull, attempt.reason());
@@ -235,7 +235,7 @@ final class PullWorker {
             }
             case NO_ROOM -> {
                 attempt.closePartial();
-                queue.noRoom(pull, attempt.reason());
+                queue.noSpace(pull, attempt.reason());
                 if (pull.uncounted > MAX_WITHOUT_SPACE) {
                     publishQueue.giveUpChangeOf(pull.entry);
                 }
@@ -258,22 +258,22 @@ final class PullWorker {
      * Turns complete files into kept files, passes them on, and empties the list. The files share their fsyncs and
      * their switch.
      */
-    private void keep(List<PullAttempt> whole) throws InterruptedException {
-        List<PullAttempt> wanted = new ArrayList<>(whole.size());
-        for (PullAttempt attempt : whole) {
+    private void keep(List<PullAttempt> complete) throws InterruptedException {
+        List<PullAttempt> wanted = new ArrayList<>(complete.size());
+        for (PullAttempt attempt : complete) {
             if (attempt.pull.cancelled) {
                 stopped(attempt);
             } else {
                 wanted.add(attempt);
             }
         }
-        whole.clear();
+        complete.clear();
         if (wanted.isEmpty()) {
             return;
         }
         List<Optional<StorageException>> failures = List.of();
         try {
-            failures = files.keep(wanted.stream().map(PullAttempt::whole).toList());
+            failures = files.keep(wanted.stream().map(PullAttempt::complete).toList());
         } catch (RuntimeException e) {
             log.error(LOG, "making files durable failed unexpectedly; will retry", e);
         } finally {

@@ -203,16 +203,16 @@ final class KeptFiles {
      * #release}.
      *
      * @param path null if another program wrote the file
-     * @param isWhole true if the bytes are known to match the name
+     * @param isIntact true if the bytes are known to match the name
      */
-    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isWhole)
+    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact)
             throws StorageException {
         Lock lock = lock(name);
         try {
             Kept file = files.get(name);
-            if (file == null || (isWhole && findIntact(name) == null)) {
+            if (file == null || (isIntact && findIntact(name) == null)) {
                 linkOnce(from, name, stamp);
-                file = put(name, stamp, path, isWhole);
+                file = put(name, stamp, path, isIntact);
             }
             // The file was registered until now, so this node may have promised it, at the latest in the current round.
             file.round = round.getAsLong();
@@ -267,13 +267,13 @@ final class KeptFiles {
     /**
      * Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately.
      */
-    Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isWhole)
+    Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact)
             throws StorageException {
         Lock lock = lock(name);
         try {
             disk.rename(from, Names.inKept(name));
             changes.incrementAndGet();
-            Kept file = put(name, stamp, path, isWhole);
+            Kept file = put(name, stamp, path, isIntact);
             file.round = round.getAsLong();
             file.uses++;
             return file;
@@ -282,12 +282,12 @@ final class KeptFiles {
         }
     }
 
-    private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isWhole) {
+    private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact) {
         Kept file = files.computeIfAbsent(name, Kept::new);
         file.path = path;
         file.sizeBytes = stamp.sizeBytes();
         file.modifiedNanos = stamp.modifiedNanos();
-        file.stamp = isWhole ? stamp : null;
+        file.stamp = isIntact ? stamp : null;
         return file;
     }
 
@@ -389,11 +389,11 @@ final class KeptFiles {
     boolean isStillIntact(String name) throws StorageException {
         Lock lock = lock(name);
         try {
-            boolean isWhole = findIntact(name) != null;
-            if (!isWhole) {
+            boolean isIntact = findIntact(name) != null;
+            if (!isIntact) {
                 doubt(name);
             }
-            return isWhole;
+            return isIntact;
         } finally {
             lock.unlock();
         }

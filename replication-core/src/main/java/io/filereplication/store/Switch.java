@@ -140,7 +140,7 @@ final class Switch {
             return ours == null ? null : ours.path();
         }
 
-        boolean isWhole() {
+        boolean isIntact() {
             return ours != null && !ours.isDoubted();
         }
     }
@@ -398,7 +398,7 @@ final class Switch {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
             try {
-                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.isWhole()));
+                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.isIntact()));
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.NO_LINKS) {
                     throw e;
@@ -471,7 +471,7 @@ final class Switch {
         for (Old file : old.values()) {
             if (file.moveTo != null) {
                 try {
-                    copies.add(kept.move(file.name, file.moveTo, file.seen.stamp(), file.path(), file.isWhole()));
+                    copies.add(kept.move(file.name, file.moveTo, file.seen.stamp(), file.path(), file.isIntact()));
                     moved = true;
                 } catch (StorageException e) {
                     stays(file, e);

@@ -78,11 +78,7 @@ final class CheckersBiteTest {
                     "emptied although",
                     2),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
-            new Bug(
-                    "the origin never repairs itself",
-                    BrokenFiles::originTrustsItself,
-                    "does not come to rest",
-                    16),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 16),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
@@ -112,11 +108,7 @@ final class CheckersBiteTest {
                     16),
             new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 13),
             new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 43),
-            new Bug(
-                    "what finds no room waits for a restart",
-                    BrokenManifest::dropsWhatFindsNoRoom,
-                    "but lacks",
-                    28),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 28),
             new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 67),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
