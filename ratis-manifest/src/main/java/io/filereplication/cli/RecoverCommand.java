@@ -113,9 +113,6 @@ final class RecoverCommand implements Callable<Integer> {
             out.println("  and " + (report.missingFiles() - MAX_LISTED) + " more; --json lists the first "
                     + report.missing().size());
         }
-        if (report.missingFiles() > 0) {
-            out.println("While files are missing, other nodes join only with 'member add --force'");
-        }
         report.warnings().forEach(warning -> out.println("Warning: " + Paths.printable(warning)));
         out.println(report.oldLog()
                 .map(old -> id + " is the only member now, under a new history. Start it, and let the others join"

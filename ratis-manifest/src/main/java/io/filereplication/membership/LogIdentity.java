@@ -285,9 +285,9 @@ public final class LogIdentity {
         List<NodeId> others = reported(false);
         if (!others.isEmpty()) {
             problems.add(names(others) + (others.size() == 1 ? " belongs" : " belong")
-                    + " to another history of this group: the group was begun twice. Neither side takes votes or log"
-                    + " entries of the other. Choose one history, and add the nodes of the other under new ids with"
-                    + " --join and 'member add'");
+                    + " to another history of this group: the group was recovered or begun twice. Neither side takes votes or log"
+                    + " entries of the other. Choose one history. On each node of the other, move the Raft directory away, and"
+                    + " start it with --join, or use 'member add'");
         }
         List<NodeId> diverged = reported(true);
         if (!diverged.isEmpty()) {

@@ -373,8 +373,13 @@ public final class MemberChange {
         }
 
         private Optional<String> missingCopies(Members now, Members next, long index) throws InterruptedException {
-            Map<NodeId, String> lacking = group.lacking(index);
             List<NodeId> staying = next.votersAlsoIn(now);
+            if (now.voters().size() == 1 && staying.size() == 1) {
+                // The only voter has nobody to fetch from. After a recovery, the joining node may bring its missing
+                // files.
+                return Optional.empty();
+            }
+            Map<NodeId, String> lacking = group.lacking(index);
             List<NodeId> behind = staying.stream().filter(lacking::containsKey).toList();
             int having = staying.size() - behind.size();
             if (having < next.neededCopies()) {
