@@ -3,24 +3,30 @@ package io.filereplication;
 import java.io.IOException;
 import java.util.Map;
 
-/** The change was refused. It had no effect and never will have one. */
+/** The change was rejected. It had no effect and never will have one. */
 public final class ChangeRefusedException extends IOException {
     private static final long serialVersionUID = 1L;
 
     private final Reason reason;
     private final transient Map<FilePath, FileEntry> present;
 
-    /** The reason for the refusal, which tells the caller what to do next. Later versions may add reasons, so a {@code switch} needs a default case. */
+    /**
+     * The reason for the rejection, which tells the caller what to do next. Later versions may add reasons, so a
+     * {@code switch} needs a default case.
+     */
     public enum Reason {
-        /** A path does not have the expected version, or a path would be both a file and a directory. Look at {@link #present()} and decide again. */
+        /**
+         * A path does not have the expected version, or a path would be both a file and a directory. Check
+         * {@link #present()} and decide again.
+         */
         CONFLICT,
-        /** The change breaks a rule. Correct it before you try again. */
+        /** The change is invalid. Correct it before you retry. */
         INVALID,
-        /** This node could not get the change into the log in time. Try again when there is a leader. */
+        /** This node could not submit the change to the Raft log in time. Retry when the group has a leader. */
         NOT_SENT,
         /** This node was closed. */
         CLOSED,
-        /** A newer process of this node has taken over. Stop this process. */
+        /** A newer process with this node's id has taken over. Stop this process. */
         REPLACED
     }
 
@@ -34,7 +40,9 @@ public final class ChangeRefusedException extends IOException {
         return reason;
     }
 
-    /** After a conflict: the current entries of the change's paths. Unregistered paths are missing from the map. */
+    /**
+     * Returns the current entries of the change's paths after a conflict. Unregistered paths are absent from the map.
+     */
     public Map<FilePath, FileEntry> present() {
         return present;
     }

@@ -8,7 +8,7 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Puts and deletes that take effect together or not at all.
+ * An atomic change: puts and deletes that take effect together or not at all.
  *
  * <pre>{@code
  * try (FileChange change = files.change()) {
@@ -18,8 +18,9 @@ import org.jspecify.annotations.Nullable;
  * }
  * }</pre>
  *
- * <p>{@code put} copies the bytes to this node's disk. Nothing is visible before {@link #commit}, which first waits until this node and a
- * majority of the voters hold the bytes durably, and then registers the change. {@link #close} drops a change that was not committed.
+ * <p>{@code put} copies the bytes to this node's disk. Nothing is visible before {@link #commit}, which first waits
+ * until this node and a quorum of the voters hold the bytes durably, and then registers the change. {@link #close}
+ * drops a change that was not committed.
  *
  * <p>Not thread-safe. A change can be committed once.
  */
@@ -27,21 +28,22 @@ public interface FileChange extends AutoCloseable {
     /**
      * Copies {@code source} as the new content of {@code path}. Blocks.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if another program cuts, extends, overwrites or replaces
-     *     the source meanwhile. The change then does not have the file
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if another program truncates, extends,
+     *     overwrites or replaces the source meanwhile. The file is then not added to the change
      */
     FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException;
 
     /**
-     * Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close the channel.
-     * Notices a change of the source only by its length, and only if the channel is a {@link java.nio.channels.SeekableByteChannel}.
+     * Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close
+     * the channel. Detects a modification of the source only by its length, and only if the channel is a
+     * {@link java.nio.channels.SeekableByteChannel}.
      */
     FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException;
 
     /**
-     * Registers the file that already lies at {@code path} below the storage root. The file is hashed and fsynced, and refused if
-     * it changes meanwhile. Never change its bytes in place afterwards.
+     * Registers the file that already exists at {@code path} below the storage root. The file is hashed and fsynced,
+     * and rejected if it changes meanwhile. Never change its bytes in place afterwards.
      */
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;
 
@@ -58,8 +60,8 @@ public interface FileChange extends AutoCloseable {
      * Registers a file again from a copy, for example one in a backup, with the attributes and the creation time of {@code entry}.
      * Replaces the file that is registered at its path, unless {@link #expect} forbids it. Does not close the channel.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the copy does not have the content of {@code entry}.
-     *     The change then does not have the file
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the copy does not have the content of
+     *     {@code entry}. The file is then not added to the change
      */
     default FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
         throw new UnsupportedOperationException("restore from a copy");
@@ -75,12 +77,16 @@ public interface FileChange extends AutoCloseable {
      */
     FileChange expect(FilePath path, @Nullable FileEntry present);
 
-    /** Attaches bytes for an application whose own state machine contains the manifest. The application gets them if the change takes effect. */
+    /**
+     * Attaches bytes for an application whose own state machine contains the manifest. The application receives the
+     * bytes if the change takes effect.
+     */
     FileChange attach(byte[] bytes);
 
     /**
-     * Sets how many voters must hold the bytes durably before the change is registered. This node counts if it votes. With 1,
-     * losing this node's disk can lose the files until other nodes have fetched them.
+     * Sets the write quorum: the number of voters that must hold the bytes durably before the change is registered.
+     * This node counts if it votes. With 1, losing this node's disk can lose the files until other nodes have fetched
+     * them.
      *
      * @param least at least 1. The default comes from the group's settings and is usually a majority
      */
@@ -92,7 +98,7 @@ public interface FileChange extends AutoCloseable {
      *
      * @return the entries of the put files, in the order of the calls
      * @throws TooFewCopiesException if too few voters can hold the bytes. The change had no effect
-     * @throws ChangeRefusedException if the change was refused. It had no effect
+     * @throws ChangeRefusedException if the change was rejected. It had no effect
      * @throws OutcomeUnknownException if the outcome is not known yet
      */
     List<FileEntry> commit() throws IOException, StorageException, InterruptedException;

@@ -7,11 +7,12 @@ import org.jspecify.annotations.Nullable;
 /**
  * An entry of the manifest: one registered file. Immutable.
  *
- * <p>The proposer sets {@link #createdAt()}, not apply, so that it is equal on all nodes. {@link #contentLsn()} is the log
- * position of the last change of the content. {@link #lsn()} is the log position of the last change of any field.
+ * <p>{@link #createdAt()} is set by the proposer, not when the entry is applied, so that it is equal on all nodes.
+ * {@link #contentLsn()} is the log position of the last change of the content. {@link #lsn()} is the log position of
+ * the last change of any field.
  *
- * <p>A manifest has millions of entries. To save memory, an entry stores its digest and log positions as plain numbers and
- * creates the objects on request. A log index must be below 2^47 and an ordinal below 2^16.
+ * <p>A manifest has millions of entries. To save memory, an entry stores its digest and log positions as plain numbers
+ * and creates the objects on demand. A log index must be below 2^47 and an ordinal below 2^16.
  */
 public final class FileEntry {
     private static final int INDEX_BITS = 47;

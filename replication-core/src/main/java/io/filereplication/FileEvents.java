@@ -1,18 +1,19 @@
 package io.filereplication;
 
 /**
- * Tells the application what happened to the files on this node.
+ * Callbacks that notify the application of changes to the files on this node.
  *
  * <p><b>Threads:</b> a dedicated thread delivers the events of a group one by one, in order. A callback may block and may call any method
  * of this library, also {@code put} and {@code close}. The node never waits for a callback. If a callback throws, the exception is logged
  * and the next event follows.
  *
- * <p><b>Bounds:</b> at most {@value #MOST_WAITING} events wait for a slow application. Later events are dropped until the application has
- * handled these, and {@link #onMissed} then tells how many. When the node closes, waiting events are dropped and no callback begins
- * afterwards. {@code close()} neither interrupts nor awaits a running callback.
+ * <p><b>Bounds:</b> at most {@value #MOST_WAITING} events are queued for a slow application. Later events are dropped
+ * until the application has drained the queue, and {@link #onMissed} then reports how many. When the node closes,
+ * queued events are dropped and no callback begins afterwards. {@code close()} neither interrupts nor awaits a running
+ * callback.
  */
 public interface FileEvents {
-    /** The largest number of events that wait for the application. */
+    /** The maximum number of events that are queued for the application. */
     int MOST_WAITING = 65_536;
 
     /** Ignores all events. */
@@ -30,7 +31,7 @@ public interface FileEvents {
      */
     default void onRemoved(FileEntry entry) {}
 
-    /** {@code fullyCaughtUp()} has changed to {@code ready}. */
+    /** Called when {@code fullyCaughtUp()} has changed to {@code ready}. */
     default void onReadinessChanged(boolean ready) {}
 
     /**

@@ -17,10 +17,10 @@ import org.jspecify.annotations.Nullable;
  * <li>the first segment is not {@value #RESERVED_SEGMENT}
  * </ul>
  *
- * <p>A path that breaks a rule is refused with {@link InvalidFilePathException}. Paths are never rewritten.
+ * <p>A path that breaks a rule is rejected with {@link InvalidFilePathException}. Paths are never rewritten.
  *
- * <p>Paths are stored as UTF-8, which needs half the memory of strings, and are ordered by unsigned bytes. All files of a
- * directory are neighbours in this order.
+ * <p>Paths are stored as UTF-8, which needs half the memory of strings, and are ordered by unsigned bytes. All files of
+ * a directory are adjacent in this order.
  */
 public final class FilePath implements Comparable<FilePath> {
     /** Maximum length of a path in UTF-8 bytes. */

@@ -11,17 +11,17 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The cluster's files as seen from one node: put, change, delete, list, read, wait.
+ * The client API of one node: puts, deletes, lists and reads the files of the cluster, and waits for their replication.
  *
  * <p>Works on every node, leader or not. Reads use this node's manifest and disk, which may lag behind the cluster. After
  * {@link #awaitCurrent}, reads show everything that was committed before that call.
  *
- * <p><b>Durability:</b> when a put returns, a majority of the voters holds the bytes durably, and a majority has the log entry.
- * Losing any minority of the disks loses nothing. {@link FileChange#copies} sets another number.
+ * <p><b>Durability:</b> when a put returns, a quorum of the voters holds the bytes durably, and the log entry is
+ * committed. Losing any minority of the disks loses nothing. {@link FileChange#copies} sets another write quorum.
  *
- * <p><b>Threads:</b> thread-safe. Callbacks on the returned futures run on threads of their own, so they may block and may call
- * this object. A {@link ManifestListener} must not wait for anything here, because it would wait for itself: a blocking call
- * throws {@link IllegalStateException} there.
+ * <p><b>Threads:</b> thread-safe. Callbacks on the returned futures run on separate threads, so they may block and may
+ * call this object. A {@link ManifestListener} must not call a blocking method, because it would deadlock: such a call
+ * throws {@link IllegalStateException}.
  *
  * <p><b>Errors:</b> {@link ChangeRefusedException} means that the change had no effect. {@link OutcomeUnknownException} means
  * that the outcome is not known yet. {@link StorageException} reports a problem with this node's disk.
@@ -50,16 +50,19 @@ public interface FileReplication {
     /** Like {@link #delete}, but does not block. */
     CompletableFuture<Boolean> deleteAsync(FilePath path);
 
-    /** Begins a change of several files that take effect together. */
+    /** Begins an atomic change of several files. */
     FileChange change();
 
-    /** Registers the file that already lies at {@code path} below the storage root. Runs on a worker. See {@link FileChange#register}. */
+    /**
+     * Registers the file that already exists at {@code path} below the storage root. Runs on a worker. See
+     * {@link FileChange#register}.
+     */
     CompletableFuture<FileEntry> registerAsync(FilePath path, Attributes attributes);
 
     /**
-     * Registers all unregistered files that already lie below the storage root and whose paths begin with {@code prefix}.
-     * Registered paths are left alone. The time is mostly spent on hashing. After an interruption, call this method again: it
-     * does not hash registered files again.
+     * Registers all unregistered files that already exist below the storage root and whose paths begin with
+     * {@code prefix}. Registered paths are left alone. The time is mostly spent on hashing. After an interruption, call
+     * this method again: it does not hash registered files again.
      *
      * <p>Uses about 200 bytes of memory for each unregistered file.
      */
@@ -102,9 +105,9 @@ public interface FileReplication {
      * the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the directory. The files
      * are hard links under the same paths.
      *
-     * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed changes.
-     * Blocks until the files of that index are here. This node fetches them even if later changes replace them, so writers need
-     * not pause.
+     * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed
+     * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
+     * replace them, so writers need not pause.
      *
      * <p>Never write to these files. Deleted files use disk space until you delete the directory. This node publishes no files
      * while it makes the links, which takes about a second for 100,000 files.
@@ -138,8 +141,8 @@ public interface FileReplication {
     int view(String prefix, Path directory) throws StorageException;
 
     /**
-     * A number that changes whenever files are registered, deleted, published or removed here, also across restarts. Then create a
-     * new {@link #view}.
+     * Returns a number that changes whenever files are registered, deleted, published or removed on this node, also
+     * across restarts. When it changes, create a new {@link #view}.
      */
     long lastSwitch();
 
@@ -163,8 +166,9 @@ public interface FileReplication {
     CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout);
 
     /**
-     * Hashes this node's copy of {@code entry}, and pulls the file again if the copy is not whole. Use {@link #awaitLocal} to
-     * wait for the pull. Removes nothing. Blocks while it reads, at most {@code bytesPerSecond} (0: as fast as the disk).
+     * Hashes this node's copy of {@code entry}, and pulls the file again if the copy is missing or damaged. Use
+     * {@link #awaitLocal} to wait for the pull. Removes nothing. Blocks while it reads, at most {@code bytesPerSecond}
+     * (0: as fast as the disk).
      */
     Verified verify(FileEntry entry, long bytesPerSecond) throws InterruptedException;
 
@@ -176,15 +180,15 @@ public interface FileReplication {
         MISSING,
         /** The file cannot be read or does not have the registered content. The file is being pulled again. */
         DAMAGED,
-        /** There is no whole copy, and the node's filter excludes the file. */
+        /** There is no intact copy, and the node's filter excludes the file. */
         UNWANTED,
         /** The manifest no longer has this entry. */
         REPLACED
     }
 
     /**
-     * Deleted files that {@link FileChange#restore} can register again: this node still keeps their bytes, and their paths are
-     * unregistered. Sorted by path, then by the time of the delete.
+     * Returns the deleted files that {@link FileChange#restore} can register again: this node still keeps their bytes,
+     * and their paths are unregistered. Sorted by path, then by the time of the delete.
      *
      * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history that this
      * manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered entry after

@@ -3,7 +3,7 @@ package io.filereplication;
 import java.util.Objects;
 
 /**
- * A file that is about to be registered. Not for programs. Its origin first asks other nodes to hold the bytes.
+ * A file that is about to be registered. Its origin first sends it to other nodes in a hold request. Not for programs.
  *
  * @param sha256 digest of the whole file
  * @param attributes input for the filters of the other nodes

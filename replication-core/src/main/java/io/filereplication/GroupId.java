@@ -12,8 +12,8 @@ public record GroupId(UUID value) {
     }
 
     /**
-     * The id that members use when they exchange the snapshots of this group's state machine. Such messages have their own sessions
-     * and never reach the server of the group's files, which may run an older build.
+     * Returns the id that members use when they exchange the snapshots of this group's state machine. Such messages
+     * have their own sessions and never reach the server of the group's files, which may run an older build.
      */
     public GroupId ofSnapshots() {
         return new GroupId(UUID.nameUUIDFromBytes(("snapshots of " + value).getBytes(StandardCharsets.UTF_8)));

@@ -3,7 +3,7 @@ package io.filereplication;
 import java.util.Locale;
 
 /**
- * The answer of a member that was asked to hold a file. Not for programs.
+ * A member's response to a hold request, for one file. Not for programs.
  *
  * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise
  * @param receivedBytes number of bytes that the member has; the file's size if it holds the file
@@ -13,11 +13,11 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
     public enum State {
         /** The bytes are durable on the member and are kept until the round is over. */
         HELD(0),
-        /** The member is fetching the bytes. Ask again. */
+        /** The member is fetching the bytes. Repeat the request. */
         FETCHING(1),
-        /** The member has not started. Ask again. */
+        /** The member has not started to fetch the bytes. Repeat the request. */
         BUSY(2),
-        /** The member's disk has no room for the file. */
+        /** The member's disk has too little free space for the file. */
         NO_ROOM(3),
         /** The member's filter excludes the file. */
         NOT_WANTED(4);

@@ -5,8 +5,8 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Read access to the manifest for the puller, the server and readers. They always see a complete manifest, also while a
- * snapshot is loaded.
+ * Read access to the manifest for the puller, the server and readers. Callers always see a complete manifest, also
+ * while a snapshot is loaded.
  *
  * <p>Thread-safe. No method blocks or waits for apply.
  */
@@ -18,14 +18,17 @@ public interface ManifestView {
     @Nullable
     UUID history();
 
-    /** The present round. Bytes that a member promised in a round are held until the round is over. */
+    /** The current round. A member that promised in a round to hold bytes holds them until that round ends. */
     long round();
 
     /** Returns the entry at {@code path}, or null. The result is at least as new as {@link #appliedIndex()} was before this call. */
     @Nullable
     FileEntry get(FilePath path);
 
-    /** The index of the last applied log entry, or -1 before the first one. The listeners hear of a change before this index reaches it. */
+    /**
+     * The index of the last applied log entry, or -1 before the first one. The listeners are notified of a change
+     * before this index reaches it.
+     */
     long appliedIndex();
 
     /**
@@ -41,14 +44,15 @@ public interface ManifestView {
     long bytes();
 
     /**
-     * Returns true while a change of several paths is being applied: this view may show a part of it, or the listeners may not
-     * have heard of it yet. That takes only moments. To find out if what was read belongs to such a change, call this afterwards.
+     * Returns true while a change of several paths is being applied: this view may show a part of the change, or the
+     * listeners may not have been notified yet. This state is brief. To find out if a read saw such a change, call this
+     * method after the read.
      */
     boolean isMidChange();
 
     /**
-     * Returns true if callers may act on the manifest. False while the state machine is paused or loads a snapshot, and until
-     * the listeners have heard {@link ManifestListener#replaced} for the loaded snapshot.
+     * Returns true if callers may act on the manifest. False while the state machine is paused or loads a snapshot, and
+     * until the listeners have received {@link ManifestListener#replaced} for the loaded snapshot.
      */
     boolean isSettled();
 }

@@ -3,8 +3,8 @@ package io.filereplication;
 import java.nio.ByteBuffer;
 
 /**
- * A whole file opened for reading. It shows the same content while it is open, even if its path is replaced or removed. Reads
- * are positional and thread-safe.
+ * A complete file opened for reading. It shows the same content while it is open, even if its path is replaced or
+ * removed. Reads are positional and thread-safe.
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();

@@ -25,7 +25,10 @@ public final class PrefixDigests {
         this.sizeBytes = sizeBytes;
     }
 
-    /** Creates the digests from their stored form, {@code ceil(sizeBytes / CHUNK_BYTES)} times 32 bytes. Refuses any other length. */
+    /**
+     * Creates the digests from their stored form, {@code ceil(sizeBytes / CHUNK_BYTES)} times 32 bytes. Rejects any
+     * other length.
+     */
     public static PrefixDigests of(byte[] digests, long sizeBytes) {
         if (sizeBytes < 0 || digests.length != chunks(sizeBytes) * Sha256.BYTES) {
             throw new IllegalArgumentException(

@@ -7,8 +7,8 @@ import java.security.MessageDigest;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A running SHA-256 of a file that also records the digest at each chunk boundary. Not for programs.
- * One pass yields the digest of the whole file and its {@link PrefixDigests}.
+ * A running SHA-256 of a file that also records the digest at each chunk boundary. Not for programs. One pass yields
+ * the digest of the whole file and its {@link PrefixDigests}.
  *
  * <p>Not thread-safe. Each pull, put or verification has its own hasher.
  */
@@ -20,7 +20,7 @@ public final class PrefixHasher {
     private final MessageDigest running = Sha256.newDigest();
     private final ByteArrayOutputStream boundaries = new ByteArrayOutputStream();
     private long position;
-    /** Cached digest up to {@link #position}, because callers ask for it several times in a row. Null if not computed. */
+    /** Cached digest up to {@link #position}, because callers read it several times in a row. Null if not computed. */
     private @Nullable Sha256 soFar = Sha256.OF_EMPTY;
 
     /** Adds the remaining bytes of {@code bytes} and moves its position to its limit. */

@@ -1,8 +1,8 @@
 package io.filereplication;
 
 /**
- * Selects the files that this node wants. The answer must depend only on the path and the attributes, so that it never changes for an
- * entry. Called on the apply thread: no I/O, no lock.
+ * Selects the files that this node wants. The result must depend only on the path and the attributes, so that it never
+ * changes for an entry. Called on the apply thread: no I/O, no lock.
  */
 @FunctionalInterface
 public interface ReplicationFilter {

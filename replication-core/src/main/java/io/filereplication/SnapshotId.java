@@ -3,7 +3,8 @@ package io.filereplication;
 import java.util.Comparator;
 
 /**
- * The last log entry that a snapshot of a state machine contains. A greater id contains more of the log.
+ * Identifies a snapshot of a state machine by its last included log entry, like Ratis's {@code TermIndex}. A snapshot
+ * with a greater id covers more of the log.
  *
  * @param term the entry's term, at least 0
  * @param index the entry's log index, at least 0

@@ -3,7 +3,8 @@ package io.filereplication;
 import java.util.Objects;
 
 /**
- * A snapshot that a member can send. The list names each file of the snapshot with its digest, and is fetched like a file. Not for programs.
+ * A snapshot that a member can send. The snapshot's list names each file of the snapshot with its digest, and is
+ * fetched like a file. Not for programs.
  *
  * @param list digest of the list
  * @param listBytes size of the list

@@ -3,7 +3,10 @@ package io.filereplication;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
-/** An operation on this node's disk failed. The message names the file and the reason. The kind says what may help. */
+/**
+ * An operation on this node's disk failed. The message names the file and the reason. The kind tells the caller what to
+ * do next.
+ */
 public final class StorageException extends Exception {
     private static final long serialVersionUID = 1L;
 

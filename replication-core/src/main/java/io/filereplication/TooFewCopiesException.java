@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** Too few voters can hold a file. Nothing was registered. */
+/** The write quorum was not reached: too few voters can hold a file. Nothing was registered. */
 public final class TooFewCopiesException extends IOException {
     private static final long serialVersionUID = 1L;
 
@@ -25,7 +25,7 @@ public final class TooFewCopiesException extends IOException {
                         .collect(Collectors.joining("; ", " (", ")"));
     }
 
-    /** The reason why each asked member does not hold the file. */
+    /** Returns, for each member that was sent a hold request, why it does not hold the file. */
     public Map<NodeId, String> reasons() {
         return reasons;
     }

@@ -5,7 +5,7 @@ import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 
-/** Strict UTF-8. Malformed text is refused, while {@link String#getBytes} would replace it silently. */
+/** Strict UTF-8 encoding and decoding. Rejects malformed text, which {@link String#getBytes} would replace silently. */
 final class Utf8 {
     private static final int MAX_PRINTED = 200;
 
@@ -28,8 +28,8 @@ final class Utf8 {
     }
 
     /**
-     * Makes {@code text} safe for a log line or an error message and cuts it after about 200 characters. Escapes control and
-     * format characters, line separators and unpaired surrogates as {@code \}{@code uXXXX}.
+     * Makes {@code text} safe for a log line or an error message and truncates it after about 200 characters. Escapes
+     * control and format characters, line separators and unpaired surrogates as {@code \}{@code uXXXX}.
      */
     static String printable(String text) {
         StringBuilder out = new StringBuilder(Math.min(text.length(), MAX_PRINTED) + 2);

@@ -27,7 +27,7 @@ public final class Catalogue {
     private static final double MILLIS_PER_SECOND = 1e3;
     private static final List<String> PEER = List.of("peer");
 
-    /** Shows if the node is ready and healthy. */
+    /** Metrics that show if the node is ready and healthy. */
     private static final List<Metric> READINESS = List.of(
             gauge(
                     "fully_caught_up",
@@ -235,7 +235,7 @@ public final class Catalogue {
                     "",
                     Catalogue::refusalsByPeer));
 
-    /** The manifest and its snapshots. */
+    /** Metrics of the manifest and its snapshots. */
     private static final List<Metric> MANIFEST = List.of(
             gauge(
                     "manifest_entries",
@@ -327,7 +327,7 @@ public final class Catalogue {
                     "Page if it grows: the log is not purged any more and fills its disk",
                     r -> r.snapshots().failures()));
 
-    /** The log entries that this node proposes. */
+    /** Metrics of the log entries that this node proposes. */
     private static final List<Metric> CLIENT = List.of(
             counter(
                     "client_proposals",

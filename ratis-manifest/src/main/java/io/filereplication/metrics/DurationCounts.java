@@ -5,8 +5,8 @@ import java.util.Collections;
 import java.util.List;
 
 /**
- * A histogram of durations at one moment. The upper bounds of the buckets are 1, 2, 5, 10, ... from 100 µs to 1,000 s. An
- * additional last bucket counts longer durations.
+ * An immutable copy of a histogram of durations. The upper bounds of the buckets are 1, 2, 5, 10, ... from 100 µs to
+ * 1,000 s. An additional last bucket counts longer durations.
  *
  * @param buckets count of each bucket, not cumulative; one more than {@link #BOUNDS_SECONDS}
  * @param sumSeconds sum of all durations
@@ -48,8 +48,8 @@ public record DurationCounts(List<Long> buckets, double sumSeconds) {
     }
 
     /**
-     * Returns the duration in seconds that the given share of all durations does not exceed. The result is an estimate within a
-     * bucket. It is the last bound for longer durations, and 0 if there are no durations.
+     * Returns the duration in seconds that the given fraction of all durations does not exceed. The result is an
+     * estimate within a bucket. It is the last bound for longer durations, and 0 if there are no durations.
      *
      * @param share between 0 and 1
      */

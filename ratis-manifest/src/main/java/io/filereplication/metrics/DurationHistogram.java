@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.concurrent.atomic.LongAdder;
 
-/** Counts durations. Thread-safe. Adding a duration takes no lock and allocates no memory. */
+/** A histogram of durations. Thread-safe. Adding a duration takes no lock and allocates no memory. */
 public final class DurationHistogram {
     private static final double NANOS_PER_SECOND = 1e9;
     private static final long[] BOUNDS_NANOS = DurationCounts.BOUNDS_SECONDS.stream()

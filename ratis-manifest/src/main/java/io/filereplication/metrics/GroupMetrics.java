@@ -15,12 +15,13 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The metrics of one group on one node. From {@link #register} to {@link #close} they are in Ratis's metrics registries, and in
- * JMX if the embedder's metrics implementation supports it.
+ * The metrics of one group on one node. Between {@link #register} and {@link #close} they are registered in Ratis's
+ * metrics registries, and in JMX if the embedder's metrics implementation supports it.
  *
  * <p>Each metric is a gauge there, because its value is counted elsewhere. A metric with labels has one gauge for each
- * combination of label values, and these gauges come and go. A distribution has five gauges: {@code _count}, {@code _mean},
- * {@code _p50}, {@code _p95} and {@code _p99}. All of these except {@code _count} cover the last minute.
+ * combination of label values, and these gauges are added and removed at run time. A distribution has five gauges:
+ * {@code _count}, {@code _mean}, {@code _p50}, {@code _p95} and {@code _p99}. All of these except {@code _count} cover
+ * the last minute.
  *
  * <p>Thread-safe. Reading a metric holds a lock only for a map look-up, and never blocks on I/O.
  */
@@ -34,9 +35,9 @@ public final class GroupMetrics implements AutoCloseable {
     /** Maximum number of gauges of one metric. Members times reasons is always fewer. */
     private static final int MAX_VALUES = 10_240;
 
-    /** A reading is reused until it is this old. */
+    /** A reading is cached for this long. */
     static final Duration FRESH = Duration.ofMillis(500);
-    /** Time between two readings that are remembered for comparison. */
+    /** Interval between the readings that are retained for comparison. */
     static final Duration INTERVAL = Duration.ofSeconds(5);
     /** Age of the reading that is used for comparison. */
     static final Duration WINDOW = Duration.ofMinutes(1);
@@ -75,7 +76,7 @@ public final class GroupMetrics implements AutoCloseable {
         return member;
     }
 
-    /** The current values, with earlier ones to compare. */
+    /** Returns the current reading, together with an earlier one for comparison. */
     public Observation observe() {
         Taken now = newest;
         if (scheduler.nanoTime() - now.atNanos >= FRESH.toNanos()) {
@@ -157,7 +158,7 @@ public final class GroupMetrics implements AutoCloseable {
         boolean unused = scheduler.tryExecute(this::remember);
     }
 
-    /** Remembers a reading for later comparison, and updates the gauges of peers that have come or gone. */
+    /** Retains a reading for later comparison, and updates the gauges of peers that have joined or left. */
     private void remember() {
         Taken taken = take();
         synchronized (earlier) {

@@ -10,7 +10,7 @@ import java.util.function.ToLongFunction;
 public sealed interface Metric {
     /** The kind of a metric. */
     enum Kind {
-        /** Only grows. Starts from zero with each process. */
+        /** Monotonically increasing. Starts from zero in each process. */
         COUNTER,
         /** A current value, which can rise and fall. */
         GAUGE,
@@ -24,7 +24,7 @@ public sealed interface Metric {
      * @param name lower case with underscores, the unit last; the same in Ratis's metrics, in JMX and in the documents
      * @param labels names of the labels, such as {@code peer}; empty for a metric with a single number
      * @param meaning one sentence without a full stop
-     * @param act when and why an operator should look or be alerted; may be empty
+     * @param act when and why an operator should investigate or be alerted; may be empty
      */
     record Description(String name, Kind kind, List<String> labels, String meaning, String act) {
         public Description {
@@ -58,7 +58,7 @@ public sealed interface Metric {
                 seen -> Map.of(List.of(), value.applyAsLong(seen.now())));
     }
 
-    /** A gauge with a fractional value, such as seconds or a share. */
+    /** A gauge with a fractional value, such as seconds or a ratio. */
     static Metric fraction(String name, String meaning, String act, ToDoubleFunction<Reading> value) {
         return new Numbers(
                 new Description(name, Kind.GAUGE, List.of(), meaning, act),

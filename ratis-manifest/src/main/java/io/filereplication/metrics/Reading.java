@@ -7,11 +7,11 @@ import io.filereplication.wire.ProofFailure;
 import java.util.Map;
 
 /**
- * The statistics of all parts of a group at one moment.
+ * The statistics of all components of a group at one moment.
  *
  * @param pulling durations of the steps of pulls
  * @param rejections forged or misplaced messages of peers, by kind
- * @param shipping numbers of snapshots that travel as files
+ * @param shipping statistics of the snapshots that are transferred as files
  * @param networkUnprotected true if this node listens beyond loopback without mutual TLS
  */
 public record Reading(

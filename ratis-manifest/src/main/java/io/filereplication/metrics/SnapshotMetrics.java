@@ -11,8 +11,8 @@ import org.apache.ratis.metrics.RatisMetricRegistry;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 
 /**
- * Metrics of the snapshots that travel as files. Groups with file replication show them beside their other metrics. For all other
- * groups, an object of this class registers them with Ratis.
+ * Metrics of the snapshots that are transferred as files. Groups with file replication report them with their other
+ * metrics. For all other groups, an instance of this class registers them with Ratis.
  */
 public final class SnapshotMetrics implements AutoCloseable {
     /** The component name in Ratis's registries. */
@@ -75,18 +75,21 @@ public final class SnapshotMetrics implements AutoCloseable {
         }
     }
 
-    /** The present numbers of one group. The first two are about the present download. The others only grow, and begin with the process. */
+    /**
+     * The current values of one group. The first two describe the current download. The others are counters since the
+     * start of the process.
+     */
     public record Numbers(
             long missingBytes, long remainingSeconds, long receivedBytes, long sentBytes, long installations) {
         /** The numbers of a group whose snapshots Ratis transfers. */
         public static final Numbers NONE = new Numbers(0, 0, 0, 0);
 
-        /** Creates numbers without an expected time. */
+        /** Creates values without an estimate of the remaining time. */
         public Numbers(long missingBytes, long receivedBytes, long sentBytes, long installations) {
             this(missingBytes, 0, receivedBytes, sentBytes, installations);
         }
 
-        /** These totals with the numbers of a download. */
+        /** Returns these totals combined with the progress of {@code download}. */
         public Numbers during(SnapshotDownload.Progress download) {
             Duration remaining = download.remaining();
             return new Numbers(

@@ -34,8 +34,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A connection to one peer for one lane, with its own thread for sending requests. The first request creates the client. The
- * client is closed when the connection is retired and its last answer was released.
+ * A connection to one peer for one lane, with its own thread for sending requests. The first request creates the
+ * client. The client is closed when the connection is retired and its last response has been released.
  */
 final class DataStreamConnection {
     private static final Logger LOG = LoggerFactory.getLogger(DataStreamConnection.class);
@@ -94,8 +94,8 @@ final class DataStreamConnection {
     }
 
     /**
-     * Sends the request as soon as there is a connection. Does not wait for that: the reader of the answer waits. Returns null if
-     * the connection was retired meanwhile and nothing was sent.
+     * Sends the request as soon as there is a connection. Does not wait for the connection: the reader of the response
+     * does. Returns null if the connection was retired meanwhile and nothing was sent.
      */
     PeerTransport.@Nullable Response send(ByteBuffer request, Duration connectTimeout) throws FetchException {
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
@@ -113,7 +113,7 @@ final class DataStreamConnection {
         return new StreamResponse(sent, connectTimeout);
     }
 
-    /** Runs on the connector thread, where Ratis may block for any time. */
+    /** Runs on the connector thread, where Ratis may block indefinitely. */
     private void open(ByteBuffer request, CompletableFuture<DataStreamInput> sent) {
         if (sent.isDone()) {
             return;
@@ -132,7 +132,10 @@ final class DataStreamConnection {
         }
     }
 
-    /** Returns the client and counts one more answer. Only the connector thread calls this while the connection is usable. */
+    /**
+     * Returns the client and counts one more open response. Only the connector thread calls this while the connection
+     * is usable.
+     */
     private DataStreamClient client() throws IOException {
         synchronized (lock) {
             openResponses++;
@@ -165,8 +168,8 @@ final class DataStreamConnection {
     }
 
     /**
-     * Makes an IP address its own name. With TLS, Ratis asks for the peer's name on an event loop that all connections share, and
-     * Java would ask the name service for the name of an IP address.
+     * Registers an IP address as its own host name. With TLS, Ratis reads the peer's host name on an event loop that
+     * all connections share, and Java would do a reverse DNS lookup for an IP address there.
      */
     private static void avoidReverseLookup(String address) {
         String host = address.substring(0, Math.max(0, address.lastIndexOf(':')));
@@ -182,7 +185,7 @@ final class DataStreamConnection {
         }
     }
 
-    /** Releases the connection after an answer has ended. */
+    /** Releases the connection after a response has ended. */
     private void release() {
         DataStreamClient unused;
         synchronized (lock) {
@@ -192,7 +195,7 @@ final class DataStreamConnection {
         close(unused);
     }
 
-    /** Refuses further requests. Current answers may finish. */
+    /** Rejects further requests. Open responses may finish. */
     void retire() {
         DataStreamClient unused;
         synchronized (lock) {
@@ -203,7 +206,7 @@ final class DataStreamConnection {
         close(unused);
     }
 
-    /** Closes the connection and ends all its answers at once. */
+    /** Closes the connection and aborts all its responses at once. */
     void close() {
         DataStreamClient open;
         synchronized (lock) {
@@ -258,7 +261,10 @@ final class DataStreamConnection {
 
         private boolean closed;
 
-        /** Creates the answer to a request. The request is sent when {@code opening} completes. Closing the answer before that cancels {@code opening}. */
+        /**
+         * Creates the response to a request. The request is sent when {@code opening} completes. Closing the response
+         * before that cancels {@code opening}.
+         */
         StreamResponse(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
             this.opening = opening;
             this.connectTimeout = connectTimeout;
@@ -283,7 +289,7 @@ final class DataStreamConnection {
                 return packet(reply);
             } catch (TimeoutException e) {
                 if (isClosed()) {
-                    // When a connection ends, Ratis does not notify its other answers.
+                    // When a connection closes, Ratis does not notify its other streams.
                     throw new FetchException(
                             FetchException.Kind.UNREACHABLE, "The connection " + name + " was closed", e);
                 }

@@ -21,18 +21,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The server side of the data stream. It finds the {@link FileServer} of a request's group and lets it answer.
+ * The server side of the data stream. Dispatches each request to the {@link FileServer} of its group.
  *
- * <p>A Ratis server reads its single resolver while it is built. So this resolver is installed before that, and groups are added
- * and removed later. It passes other requests to the resolver that was installed before: those for other groups, and those
- * without our magic number.
+ * <p>A Ratis server reads its single resolver while it is built. This resolver is therefore installed before the server
+ * is built, and groups are added and removed later. This resolver passes other requests to the resolver that was
+ * installed before: those for other groups, and those without our magic number.
  *
- * <p>A message with our magic number never reaches Ratis's own handling, which would reveal the members to any sender. If no
- * group answers such a message, the stream is closed without data.
+ * <p>A message with our magic number never reaches Ratis's own handling, which would reveal the members to any sender.
+ * If no group handles such a message, the stream is closed without data.
  *
- * <p>{@link #resolve} runs on Ratis's event loop and only reads a map. Answers have their own threads, because the size of Ratis's
- * request pool is a property of the server, which may belong to the application. If a reader takes no data, a thread waits at most
- * {@link FileServer}'s stall limit.
+ * <p>{@link #resolve} runs on Ratis's event loop and only reads a map. Responses are sent on separate threads, because
+ * the size of Ratis's request pool is a property of the server, which may belong to the application. If a peer stops
+ * reading, a thread blocks for at most {@link FileServer}'s stall timeout.
  */
 public final class DataStreamServing implements DataStreamApi.Resolver {
     private static final Logger LOG = LoggerFactory.getLogger(DataStreamServing.class);
@@ -47,7 +47,8 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
      *
      * @param next gets all other requests; null leaves them to the group's own state machine, as Ratis does
      * @param capacity the shared capacity of the servers that will be added
-     * @param responders runs answers, which block. If it refuses one, the answer runs on Ratis's request thread
+     * @param responders sends the responses, which blocks. If it rejects a task, the response is sent on Ratis's
+     *     request thread
      */
     public DataStreamServing(DataStreamApi.@Nullable Resolver next, ServeCapacity capacity, Executor responders) {
         this.next = next;
@@ -55,12 +56,12 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         this.responders = responders;
     }
 
-    /** Lets {@code server} answer for {@code group} from now on. */
+    /** Dispatches the requests for {@code group} to {@code server} from now on. */
     public void add(GroupId group, FileServer server) {
         servers.put(group, server);
     }
 
-    /** Stops answering for {@code group}. */
+    /** Stops serving {@code group}. */
     public void remove(GroupId group) {
         servers.remove(group);
     }
@@ -90,7 +91,9 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         return 0;
     }
 
-    /** Handles our message for a group that is not served here, or not yet: ends the stream without data. */
+    /**
+     * Handles a message of our protocol for a group that is not served here, or not yet: ends the stream without data.
+     */
     private void endAtOnce(WritableByteChannel stream) {
         try {
             capacity.endUnserved(nothing -> stream.close());
@@ -100,8 +103,8 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
     }
 
     /**
-     * Answers a request. The channel is closed in any case. Only our own authenticated trailer proves that an
-     * answer is complete, not Ratis's terminal reply. Exceptions must not reach Ratis, because it would send them to the
+     * Handles a request. The channel is closed in any case. Only our own authenticated trailer proves that a response
+     * is complete, not Ratis's terminal reply. Exceptions must not reach Ratis, because it would send them to the
      * requester with their stack traces.
      */
     private static void transfer(FileServer server, Message content, WritableByteChannel stream) {
@@ -130,9 +133,9 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
     }
 
     /**
-     * Ends the stream without waiting until the end was sent. Ratis's wait has no time limit, so a client that reads no answers
-     * could block a thread with each request. Ratis does not wait on an interrupted thread, so this method sets the interrupt
-     * flag, and clears it afterwards because the thread is used again.
+     * Ends the stream without waiting until the end was sent. Ratis's wait has no timeout, so a client that reads no
+     * responses could block a thread with each request. Ratis does not wait on an interrupted thread, so this method
+     * sets the interrupt flag, and clears it afterwards because the thread is reused.
      */
     private static void end(WritableByteChannel stream) {
         Thread.currentThread().interrupt();

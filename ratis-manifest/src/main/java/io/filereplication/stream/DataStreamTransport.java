@@ -23,21 +23,23 @@ import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A {@link PeerTransport} over Ratis's data stream. Each peer has one long-lived connection per lane. A connection carries many
- * answers at once, and is rebuilt after a failure. Data on a connection waits for the data sent before, so small answers have
- * their own lane.
+ * A {@link PeerTransport} over Ratis's data stream. Each peer has one long-lived connection per lane. A connection
+ * multiplexes many responses, and is rebuilt after a failure. Data on a connection waits for the data sent before, so
+ * small responses have their own lane.
  *
- * <p>Ratis connects inside the call that sends, without a time limit. So requests are sent on the connection's own thread, and
- * callers wait only as long as they want. If an answer goes silent, its connection is retired: its other answers may finish, but
- * no new requests are sent on it. If a message was not made by the peer, its connection is closed at once.
+ * <p>Ratis connects inside the call that sends, without a timeout. Requests are therefore sent on the connection's own
+ * thread, and callers wait with their own timeouts. If a response times out, its connection is retired: its other
+ * responses may finish, but no new requests are sent on it. If a message fails authentication, its connection is closed
+ * at once.
  *
  * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters.
  */
 public final class DataStreamTransport implements PeerTransport {
     private static final TimeDuration SILENCE = TimeDuration.valueOf(3, TimeUnit.SECONDS);
     /**
-     * Ratis 3.3.0 reconnects in the background on event loops that all connections of the JVM share, and waits there for a connect on another
-     * loop. That can block these loops for ever. Without it, the next request reconnects, on the connection's own thread.
+     * Ratis 3.3.0 reconnects in the background on event loops that all connections of the JVM share, and waits there
+     * for a connect on another loop. That wait can deadlock these loops. With background reconnects disabled, the next
+     * request reconnects, on the connection's own thread.
      */
     private static final String NO_RECONNECTS = "ExponentialBackoffRetry,1s,1s,0";
 
@@ -77,7 +79,7 @@ public final class DataStreamTransport implements PeerTransport {
     public Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
             throws FetchException, InterruptedException {
         Response response = connection(peer, lane).send(request, connectTimeout);
-        // Another answer may have broken the connection after it was found usable. A new connection may still work.
+        // Another response may have broken the connection after it was found usable. A new connection may still work.
         response = response == null ? connection(peer, lane).send(request, connectTimeout) : response;
         if (response == null) {
             throw new FetchException(
@@ -125,7 +127,7 @@ public final class DataStreamTransport implements PeerTransport {
         }
     }
 
-    /** Removes the connections of peers that are no longer members. Nothing would ask for these connections again. */
+    /** Removes the connections of peers that are no longer members. No request would use these connections again. */
     private void takeDeparted(List<DataStreamConnection> departed) {
         connections.entrySet().removeIf(entry -> {
             boolean isGone = addresses.peer(entry.getKey().peer()) == null;

@@ -25,8 +25,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Fetches over authenticated sessions. Every message of a peer is authenticated before it has an effect, and every chunk is verified before
- * it is appended. Reports to {@link PeerHealth} how each peer behaves.
+ * The client of the wire protocol: fetches files, and sends hold and snapshot list requests, over authenticated
+ * sessions. Every message of a peer is authenticated before it has an effect, and every chunk is verified before it is
+ * appended. Records the behaviour of each peer in {@link PeerHealth}.
  *
  * <p>After {@link FetchException.Kind#CHECKSUM_MISMATCH} or {@link FetchOutcome.NotStored}, do not use the item's hasher any more. It may
  * have hashed bytes that were not appended.
@@ -164,7 +165,10 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
         throw rejected(peer, "to name its snapshots", reply);
     }
 
-    /** Returns if the peer proves the secret, which this node does, too. It need not be a member. */
+    /**
+     * Completes a handshake with {@code peer} unless a session is open, and so checks that both nodes know the secret.
+     * The peer need not be a member.
+     */
     public void prove(NodeId peer) throws FetchException, InterruptedException {
         sessions.session(peer, new Waiting(scheduler, () -> closed));
     }
@@ -173,7 +177,7 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
         return Failures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
     }
 
-    /** Sends a request whose whole answer is one message. */
+    /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth}. */
     private ResponseMessage callAndRecordFailure(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
         try {
@@ -186,7 +190,7 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
         }
     }
 
-    /** Sends one request, and returns the first message of its answer. */
+    /** Sends one request, and returns the first message of its response. */
     private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
         Waiting waiting = new Waiting(scheduler, () -> closed);
@@ -197,7 +201,7 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
                 if (e.kind() != WireException.Kind.SESSION_REJECTED) {
                     throw e;
                 }
-                // The peer may have restarted, for example. The second try opens a new session.
+                // The peer may have restarted, for example. The retry opens a new session.
                 return call(peer, made, waiting);
             }
         } catch (WireException e) {

@@ -5,11 +5,14 @@ import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.WireException;
 import org.jspecify.annotations.Nullable;
 
-/** Translates refusals and protocol errors into failures of a fetch. */
+/** Translates a peer's rejections and protocol errors into {@link FetchException}s. */
 final class Failures {
     private Failures() {}
 
-    /** The failure for a refusal by the peer. {@code what} was refused; {@code code} is null if this build does not know the code. */
+    /**
+     * Returns the failure for the peer's rejection of {@code what}. {@code code} is null if this build does not know
+     * the code.
+     */
     static FetchException rejected(NodeId peer, Object what, @Nullable RefusalCode code) {
         if (code == null) {
             return new FetchException(
@@ -22,7 +25,7 @@ final class Failures {
             case BUSY -> new FetchException(FetchException.Kind.BUSY, message);
             case BAD_OFFSET -> new FetchException(FetchException.Kind.BAD_OFFSET, message);
             case VERSION -> new FetchException(FetchException.Kind.UNSUPPORTED_VERSION, message);
-            // This node proved the secret. While it joins, its peers may not have committed its membership yet.
+            // This node is authenticated. While it joins, its peers may not have committed its membership yet.
             case NOT_MEMBER -> new FetchException(FetchException.Kind.BUSY, message);
             case INVALID_PATH, MALFORMED -> new FetchException(FetchException.Kind.UNREACHABLE, message);
         };

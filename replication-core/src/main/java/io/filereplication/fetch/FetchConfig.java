@@ -5,12 +5,12 @@ import java.time.Duration;
 /**
  * The timeouts of a fetch.
  *
- * @param connectTimeout the time for opening a connection
- * @param acknowledgementTimeout the time until the first message of an answer, connecting included
- * @param silenceLimit the time until each further message. A slow peer sends {@code wait} every second
- * @param progressTimeout the time without any new bytes, even if the peer keeps sending {@code wait}. Time spent on this node's disk does
- *     not count
- * @param sessionAge the age at which a session is replaced by a new one
+ * @param connectTimeout timeout for opening a connection
+ * @param acknowledgementTimeout timeout for the first message of a response, including the time to connect
+ * @param silenceLimit idle timeout for each further message. A slow peer sends a {@code wait} keep-alive every second
+ * @param progressTimeout timeout for new bytes, even if the peer keeps sending {@code wait}. Time spent on this node's
+ *     disk does not count
+ * @param sessionAge the age at which a session is renewed
  */
 public record FetchConfig(
         Duration connectTimeout,
@@ -42,7 +42,7 @@ public record FetchConfig(
                 Duration.ofMinutes(10));
     }
 
-    /** Returns the same timeouts, except for the time without any new bytes. */
+    /** Returns a copy with another progress timeout. */
     public FetchConfig withProgressTimeout(Duration timeout) {
         return new FetchConfig(connectTimeout, acknowledgementTimeout, silenceLimit, timeout, sessionAge);
     }

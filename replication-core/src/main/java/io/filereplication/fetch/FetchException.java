@@ -2,23 +2,23 @@ package io.filereplication.fetch;
 
 import java.util.Locale;
 
-/** A fetch ended without the file. The kind says why, and so what to do next. The message names the peer, the file and the reason. */
+/** A fetch failed. The kind says why, and so what to do next. The message names the peer, the file and the reason. */
 public sealed class FetchException extends Exception permits SilentPeerException {
     private static final long serialVersionUID = 1L;
 
     /** The reason why a peer did not send a file. Later versions may add reasons, so a {@code switch} needs a default case. */
     public enum Kind {
-        /** The peer proved the secret, but its bytes do not match their digest. */
+        /** The peer is authenticated, but its bytes do not match their digest. */
         CHECKSUM_MISMATCH,
         /** The peer does not have the file. */
         FILE_NOT_ON_PEER,
-        /** The transfer cannot continue after the bytes of the partial file. */
+        /** The transfer cannot resume at the end of the partial file. */
         BAD_OFFSET,
-        /** One side did not prove the secret. */
+        /** One side failed authentication. */
         AUTHENTICATION,
-        /** The peer has no room for another transfer, or does not know yet that this node is a member. */
+        /** The peer has no free permit for another transfer, or does not know yet that this node is a member. */
         BUSY,
-        /** The peer could not be reached, or the exchange broke off. */
+        /** The peer could not be reached, or the exchange was aborted. */
         UNREACHABLE,
         /** The peer and this node have no protocol version in common. */
         UNSUPPORTED_VERSION,

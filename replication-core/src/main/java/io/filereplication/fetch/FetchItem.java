@@ -7,13 +7,15 @@ import java.util.Objects;
 import java.util.function.BooleanSupplier;
 
 /**
- * One wanted file of a fetch.
+ * One file to fetch.
  *
  * @param entry the file to fetch, with its expected digest
- * @param destination receives the bytes. The fetch continues at its present length, which is 0 or a multiple of the chunk size
+ * @param destination receives the bytes. The fetch resumes at its current length, which is 0 or a multiple of the chunk
+ *     size
  * @param hasher has hashed exactly the bytes in {@code destination}, before and after the fetch. Do not use it any more after a checksum
  *     mismatch or a failure of this node's disk
- * @param cancelled checked at every frame and every 100 ms. When it returns true, the fetch ends with {@link FetchException.Kind#CANCELLED}
+ * @param cancelled polled at every frame and every 100 ms. When it returns true, the fetch ends with
+ *     {@link FetchException.Kind#CANCELLED}
  */
 public record FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
     public FetchItem {
@@ -25,7 +27,7 @@ public record FetchItem(FileEntry entry, PartialFile destination, PrefixHasher h
         }
     }
 
-    /** The offset, in bytes, at which the fetch continues. */
+    /** The offset, in bytes, at which the fetch resumes. */
     public long offset() {
         return hasher.position();
     }

@@ -7,7 +7,7 @@ public sealed interface FetchOutcome {
     /** The number of bytes that this fetch received, verified and appended. */
     long receivedBytes();
 
-    /** The partial file is whole and has the expected digest. */
+    /** The partial file is complete and has the expected digest. */
     record Received(long receivedBytes) implements FetchOutcome {}
 
     /** The peer or the connection failed. The bytes received before are verified and written up to a chunk boundary. */

@@ -13,13 +13,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@link Fetcher#fetch}. Requests one range after another and handles the answers in order, on the calling worker.
+ * One call of {@link Fetcher#fetch}. Requests one range after another and handles the responses in order, on the
+ * calling worker.
  *
- * <p>At most two requests are open. The second is sent when the answer to the first begins. So a fetch buffers at most twice
- * {@link RangePlan#MAX_REQUEST_BYTES}, even if this node reads slowly.
+ * <p>At most two requests are in flight. The second is sent when the response to the first begins. A fetch therefore
+ * buffers at most twice {@link RangePlan#MAX_REQUEST_BYTES}, even if this node reads slowly.
  */
 final class FetchRun implements AutoCloseable {
-    /** How many times in a row a request is repeated because the peer is busy. */
+    /** Maximum number of consecutive retries of a request because the peer is busy. */
     private static final int MAX_REPEATS = 8;
 
     private static final int MAX_REJECTED_SESSIONS = 2;
@@ -33,7 +34,7 @@ final class FetchRun implements AutoCloseable {
     private final Waiting waiting;
     private final List<FileReception> files;
     private final RangePlan plan;
-    /** The request that was sent while the previous one is still being answered. */
+    /** The pipelined request, which was sent while the previous response is still being received. */
     private @Nullable InFlight ahead;
     /** The time spent waiting for the peer since its last useful message. */
     private long waitedNanos;
@@ -42,7 +43,7 @@ final class FetchRun implements AutoCloseable {
     private int busyRejections;
     private boolean responded;
 
-    /** An open request: its ranges, its session, and the reader of its answer. */
+    /** A request in flight: its ranges, its session, and the reader of its response. */
     private record InFlight(
             RangePlan.Step step, ClientSession session, ResponseReader reader, PeerTransport.Response response)
             implements AutoCloseable {
@@ -107,7 +108,7 @@ final class FetchRun implements AutoCloseable {
         return new InFlight(step, session, request.response(), response);
     }
 
-    /** Handles the whole answer. Returns false if the request must be sent again. */
+    /** Handles the entire response. Returns false if the request must be retried. */
     private boolean take(InFlight head) throws FetchException, InterruptedException {
         boolean heard = false;
         try (head) {
@@ -143,7 +144,7 @@ final class FetchRun implements AutoCloseable {
         }
     }
 
-    /** Waits for the next packet, within the limits for silence and for progress. */
+    /** Waits for the next packet, within the idle timeout and the progress timeout. */
     private PeerTransport.Packet await(InFlight head, boolean heard) throws FetchException, InterruptedException {
         Duration silence = heard ? config.silenceLimit() : config.acknowledgementTimeout();
         long begun = waiting.nanoTime();
@@ -191,7 +192,10 @@ final class FetchRun implements AutoCloseable {
         }
     }
 
-    /** Decides what a refusal of the whole request means. If the peer was serving this fetch a moment ago and is busy now, the request is repeated. */
+    /**
+     * Handles the rejection of an entire request. If the peer has already sent bytes of this fetch and is busy now, the
+     * request is retried.
+     */
     private boolean onAllRejected(@Nullable RefusalCode code) throws FetchException, InterruptedException {
         boolean begun = files.stream().anyMatch(FileReception::hasReceived);
         if (code != RefusalCode.BUSY || !begun || ++busyRejections > MAX_REPEATS) {
@@ -218,7 +222,7 @@ final class FetchRun implements AutoCloseable {
         }
     }
 
-    /** Returns true if the peer sent an authentic answer. */
+    /** Returns true if the peer sent an authentic response. */
     boolean hasResponded() {
         return responded;
     }

@@ -7,8 +7,8 @@ import java.util.List;
 /**
  * Fetches files from one peer. Thread-safe: several workers of the puller call it at once.
  *
- * <p>Blocks the calling worker within limits, which are settings: 10 s to connect, 15 s for the first answer, 60 s without progress. An
- * interrupt ends the call promptly.
+ * <p>Blocks the calling worker within configurable timeouts: 10 s to connect, 15 s for the first response, 60 s without
+ * progress. An interrupt ends the call promptly.
  */
 public interface Fetcher extends AutoCloseable {
     /**
@@ -21,12 +21,12 @@ public interface Fetcher extends AutoCloseable {
     /** Tells {@code peer} that it sent bad bytes of this version, so that the peer verifies its copy at once. A failure to tell the peer is ignored. */
     void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException;
 
-    /** Ends all running fetches and closes the connections. Idempotent. */
+    /** Aborts all running fetches and closes the connections. Idempotent. */
     @Override
     void close();
 
-    /** The largest number of items in one exchange. */
+    /** The maximum number of items in one exchange. */
     int MAX_BATCH = 256;
-    /** The largest size, in bytes, of a file that may share an exchange with others. */
+    /** The maximum size, in bytes, of a file that may be batched with others. */
     long SMALL_FILE_BYTES = 1 << 20;
 }

@@ -27,7 +27,7 @@ final class FileReception {
                     begunAt + " bytes of " + entry().version() + " are here, but the file has only "
                             + entry().sizeBytes()));
         } else if (begunAt == entry().sizeBytes()) {
-            // No bytes are missing, for example because the file is empty, so the peer need not be asked.
+            // No bytes are missing, for example because the file is empty, so no request is needed.
             finishWithoutThePeer();
         } else if (begunAt % Protocol.CHUNK_BYTES != 0) {
             failed(new FetchException(
@@ -40,7 +40,7 @@ final class FileReception {
         return item.entry();
     }
 
-    /** The length of the bytes that are already here. */
+    /** The number of bytes that this node already has. */
     long position() {
         return item.hasher().position();
     }

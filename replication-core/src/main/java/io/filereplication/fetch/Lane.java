@@ -2,9 +2,14 @@ package io.filereplication.fetch;
 
 import io.filereplication.wire.Protocol;
 
-/** One of the two connections to a peer. Handshakes, questions and small files have their own, so they never wait behind large files. */
+/**
+ * One of the two connections to a peer. Handshakes, control requests and small files have their own connection, so that
+ * they are never blocked behind large files.
+ */
 public enum Lane {
-    /** Handshakes, questions, and up to {@link Protocol#SMALL_RESPONSE_BYTES} of files. */
+    /**
+     * Handshakes, hold and snapshot list requests, and range requests of up to {@link Protocol#SMALL_RESPONSE_BYTES}.
+     */
     SMALL,
     /** Larger requests. */
     BULK;

@@ -8,7 +8,10 @@ import java.nio.ByteBuffer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
-/** Reports received bytes as they arrive, so that the metrics show the progress of a long fetch. */
+/**
+ * A partial file that reports received bytes as they are appended, so that the metrics show the progress of a long
+ * fetch.
+ */
 public final class MeteredFile implements PartialFile {
     private final PartialFile file;
     private final LongConsumer onAppended;

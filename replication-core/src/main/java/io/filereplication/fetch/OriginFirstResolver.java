@@ -9,9 +9,9 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * Asks the origin first, then the other members in an order that differs by path and node, so that no peer is everybody's second choice.
- * Peers that are busy, unreachable or have a bad copy come last, even the origin. Resting peers, nodes that are not members, and this node
- * are left out.
+ * Orders the peers for a fetch: the origin first, then the other members in an order that differs by path and node, so
+ * that the load spreads over them. Peers that are busy, unreachable or have a bad copy come last, even the origin.
+ * Omits this node, non-members, and peers that recently failed authentication.
  */
 public final class OriginFirstResolver implements PeerResolver {
     private static final Comparator<Candidate> BEST_FIRST = Comparator.comparing(Candidate::badCopy)
@@ -55,7 +55,10 @@ public final class OriginFirstResolver implements PeerResolver {
                 peer, peer.equals(origin), health.hasBadCopy(peer, path), health.condition(peer), spread(peer, path));
     }
 
-    /** A pseudo-random rank (rendezvous hashing). The lowest rank is asked first. The bits are mixed so that similar names get different ranks. */
+    /**
+     * A pseudo-random rank (rendezvous hashing). The lowest rank is tried first. The bits are mixed so that similar
+     * names get different ranks.
+     */
     private int spread(NodeId peer, FilePath path) {
         int mixed = (path.hashCode() * 31 + self.hashCode()) * 31 + peer.hashCode();
         mixed = (mixed ^ (mixed >>> 16)) * 0x85ebca6b;

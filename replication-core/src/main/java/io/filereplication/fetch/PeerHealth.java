@@ -9,8 +9,8 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Remembers which peers have recently failed, so that healthy peers are asked first. The memory expires, and one authentic answer clears
- * all but bad copies.
+ * Tracks recent failures of peers, so that healthy peers are tried first. Each record expires. One authentic response
+ * clears a peer's condition, but not the records of its bad copies.
  *
  * <p>Thread-safe, bounded, no I/O.
  */
@@ -34,38 +34,38 @@ public final class PeerHealth {
     /** The condition of a peer, best first. */
     public enum Condition {
         WELL,
-        /** The peer had no room a moment ago. */
+        /** The peer recently rejected a request as busy. */
         BUSY,
         /** The peer could not be reached recently. */
         UNREACHABLE,
-        /** The peer or this node failed to prove the secret. The peer is not asked for a while. */
+        /** Authentication with the peer failed in either direction. Fetches skip the peer for a while. */
         RESTING
     }
 
-    /** The peer sent an authentic answer. */
+    /** Records that the peer sent an authentic response. */
     public synchronized void responded(NodeId peer) {
         peers.remove(peer);
     }
 
     /**
-     * The peer could not be reached, or an exchange broke off. This does not replace {@link Condition#RESTING}, because a failed proof also
-     * ends the other exchanges on its connection.
+     * Records that the peer could not be reached, or that an exchange was aborted. Does not replace
+     * {@link Condition#RESTING}, because an authentication failure also aborts the other exchanges on its connection.
      */
     public void failed(NodeId peer) {
         saw(peer, Condition.UNREACHABLE, UNREACHABLE_NANOS);
     }
 
-    /** The peer had no room. */
+    /** Records that the peer rejected a request as busy. */
     public void wasBusy(NodeId peer) {
         saw(peer, Condition.BUSY, BUSY_NANOS);
     }
 
-    /** The peer or this node failed to prove the secret. */
+    /** Records that authentication with the peer failed in either direction. */
     public void failedAuthentication(NodeId peer) {
         saw(peer, Condition.RESTING, REST_NANOS);
     }
 
-    /** The peer sent bytes of {@code path} that did not match. */
+    /** Records that the peer sent bytes of {@code path} that did not match their digest. */
     public synchronized void sentBadBytes(NodeId peer, FilePath path) {
         long now = ticker.nanoTime();
         badCopies.values().removeIf(until -> now - until >= 0);
@@ -75,7 +75,7 @@ public final class PeerHealth {
         badCopies.put(new Copy(peer, path), now + BAD_COPY_NANOS);
     }
 
-    /** The present condition of {@code peer}. */
+    /** Returns the current condition of {@code peer}. */
     public synchronized Condition condition(NodeId peer) {
         Seen seen = peers.get(peer);
         return seen == null || ticker.nanoTime() - seen.untilNanos() >= 0 ? Condition.WELL : seen.condition();

@@ -20,26 +20,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The sessions with all peers. Thread-safe. If a session is missing, one worker starts a handshake and the others wait for its result. Each
- * peer gets at most one handshake per second. If the handshake fails, the failure applies to all workers for that second.
+ * The client's sessions with all peers. Thread-safe. If a session is missing, one worker starts a handshake and the
+ * others wait for its result. Each peer gets at most one handshake per second. If the handshake fails, the failure
+ * applies to all workers for that second.
  *
- * <p>A session is used until a newer one is open or the peer refuses it. When a session is due for renewal, one worker starts a handshake
- * while the others continue in the old session. If the handshake fails, that worker also continues in the old session, and the next
- * handshake follows after a pause. An old session becomes unusable when it nears the server's limits, or when the primary secret has
- * changed.
+ * <p>A session is used until a newer one is open or the peer rejects it. When a session is due for renewal, one worker
+ * starts a handshake while the others continue in the old session. If the handshake fails, that worker also continues
+ * in the old session, and the next handshake follows after a pause. An old session becomes unusable when it nears the
+ * server's limits, or when the primary secret has changed.
  */
 final class PeerSessions {
     private static final Logger LOG = LoggerFactory.getLogger(PeerSessions.class);
 
     private static final long HELLO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
     private static final long POLL_INTERVAL_NANOS = Duration.ofMillis(10).toNanos();
-    /** The pause after a failed handshake while the old session is still usable. */
+    /** The backoff after a failed handshake while the old session is still usable. */
     static final Duration RENEWAL_PAUSE = Duration.ofMinutes(1);
-    /** The largest age of a session that could not be renewed. A server keeps a session for an hour. */
+    /** The maximum age of a session that could not be renewed. A server keeps a session for an hour. */
     static final Duration MAX_AGE = Duration.ofMinutes(50);
     /** The number of requests after which a session is renewed. */
     private static final long RENEWAL_REQUESTS = 1_000_000;
-    /** The largest number of requests in a session that could not be renewed. A server accepts twice as many. */
+    /** The maximum number of requests in a session that could not be renewed. A server accepts twice as many. */
     private static final long MAX_REQUESTS = 2_000_000;
 
     private static final int LONGER_THAN_HELLO_RESPONSES = 1_024;
@@ -89,7 +90,7 @@ final class PeerSessions {
         }
     }
 
-    /** The present session, if it may still be used; otherwise null. The caller holds the peer's lock. */
+    /** Returns the current session, if it may still be used; otherwise null. The caller holds the peer's lock. */
     private @Nullable ClientSession usable(Peer peer, long now) {
         ClientSession session = peer.session;
         long maxAge = Math.max(MAX_AGE.toNanos(), config.sessionAge().toNanos());
@@ -106,7 +107,7 @@ final class PeerSessions {
                 || session.requests() >= RENEWAL_REQUESTS;
     }
 
-    /** An answer in this session ended with {@code e}. */
+    /** Handles a response in this session that failed with {@code e}. */
     void failed(NodeId server, ClientSession session, PeerTransport.Response response, WireException e) {
         if (e.kind() == WireException.Kind.SESSION_REJECTED) {
             forget(server, session);
@@ -133,7 +134,7 @@ final class PeerSessions {
         return Collections.unmodifiableMap(sums);
     }
 
-    /** The peer refused this session. Drops it, unless a newer one has replaced it. */
+    /** Drops a session that the peer has rejected, unless a newer one has replaced it. */
     private void forget(NodeId server, ClientSession rejected) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         synchronized (peer) {
@@ -144,9 +145,9 @@ final class PeerSessions {
     }
 
     /**
-     * A request in this session got no answer. Marks the session for renewal, unless a newer one has replaced it. A peer that has lost a
-     * session may stay silent instead of refusing it. The peer reserves room for handshakes, so if it does not answer a handshake either,
-     * the session may still be good.
+     * Marks a session for renewal after a request in it has timed out, unless a newer session has replaced it. A peer
+     * that has lost a session may stay silent instead of rejecting it. The peer reserves permits for handshakes, so if
+     * a handshake times out too, the session may still be valid.
      */
     void doubt(NodeId server, ClientSession timedOut) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
@@ -211,7 +212,7 @@ final class PeerSessions {
         }
     }
 
-    /** Joins the parts of a packet. An oversized packet is cut, but stays too long to be accepted. */
+    /** Joins the parts of a packet. An oversized packet is truncated, but stays too long to be accepted. */
     private static ByteBuffer joined(PeerTransport.Packet packet) {
         ByteBuffer joined = ByteBuffer.allocate(LONGER_THAN_HELLO_RESPONSES);
         for (ByteBuffer part : packet.buffers()) {
@@ -225,7 +226,7 @@ final class PeerSessions {
         private @Nullable ClientSession session;
         /** The start time of the handshake that opened {@link #session}. */
         private long sessionNanos;
-        /** True if a request in {@link #session} got no answer. */
+        /** True if a request in {@link #session} timed out. */
         private boolean inDoubt;
 
         /** The failure of the last handshake; null if it succeeded. */

@@ -7,32 +7,35 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sends one request to a peer and returns the messages of its answer, in order and one by one. The transport authenticates nothing: its
- * messages are untrusted until the decoders in {@code wire} have accepted them.
+ * Sends one request to a peer and returns the messages of its response, in order and one by one. The transport
+ * authenticates nothing: its messages are untrusted until the decoders in {@code wire} have accepted them.
  *
  * <p>Thread-safe. The implementation for Ratis uses {@code DataStreamClient.streamReadOnly}. Tests use one in memory.
  */
 public interface PeerTransport extends AutoCloseable {
     /**
-     * Sends {@code request} on {@code lane} and returns the answer to read from. Connects if necessary, but not on the calling thread. A
-     * reader of the answer waits for the connection. If there is none within {@code connectTimeout}, the answer ends.
+     * Sends {@code request} on {@code lane} and returns the response to read from. Connects if necessary, but not on
+     * the calling thread. The reader of the response waits for the connection. If there is none within
+     * {@code connectTimeout}, the response fails.
      *
      * @throws FetchException if the peer certainly cannot be reached, for example because it has no address
      */
     Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
             throws FetchException, InterruptedException;
 
-    /** Closes all connections, which ends all open answers. Idempotent. */
+    /** Closes all connections, which aborts all open responses. Idempotent. */
     @Override
     void close();
 
-    /** The messages of one answer. Used by one thread. */
+    /** The messages of one response. Used by one thread. */
     interface Response extends AutoCloseable {
         /**
-         * The next message; null if none came within {@code timeout}.
+         * Returns the next message, or null if none arrived within {@code timeout}.
          *
-         * @throws SilentPeerException if the transport itself gives up on a silent peer, without a sign that the connection is broken
-         * @throws FetchException if the answer has ended or the connection is broken, so that no other message will come
+         * @throws SilentPeerException if the transport itself times out on a silent peer, without a sign that the
+         *     connection is broken
+         * @throws FetchException if the response has ended or the connection is broken, so that no other message will
+         *     come
          */
         @Nullable
         Packet next(Duration timeout) throws FetchException, InterruptedException;
@@ -42,8 +45,9 @@ public interface PeerTransport extends AutoCloseable {
         void close();
 
         /**
-         * Closes the answer and its connection, which also ends all other answers on that connection. For messages that are forged or
-         * belong to another answer, because more of them may follow. Idempotent, also after {@link #close}.
+         * Closes the response and its connection, which also aborts all other responses on that connection. Call this
+         * after a message that is forged or belongs to another response, because more such messages may follow.
+         * Idempotent, also after {@link #close}.
          */
         void reject();
     }

@@ -11,7 +11,10 @@ import org.jspecify.annotations.Nullable;
  * small files share one. Files that already have an outcome are left out.
  */
 final class RangePlan {
-    /** Half of what a server would send for one request. Unread bytes stay in network buffers, which may be twice as large as their content. */
+    /**
+     * Half of the server's limit for one request. Unread bytes stay in network buffers, which may be twice as large as
+     * their content.
+     */
     static final int MAX_REQUEST_BYTES = Protocol.MAX_RESPONSE_BYTES / 2;
 
     private final List<FileReception> files;

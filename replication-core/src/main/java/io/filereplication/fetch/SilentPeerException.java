@@ -1,8 +1,9 @@
 package io.filereplication.fetch;
 
 /**
- * The peer did not answer a request in time, and there is no sign of a broken connection. A peer that has lost its sessions may also stay
- * silent, because it sends only a few refusals at once. So this failure, unlike other connection failures, puts the session in doubt.
+ * A request timed out, and there is no sign of a broken connection. A peer that has lost its sessions may also stay
+ * silent, because it limits the number of concurrent rejections. This failure, unlike other connection failures,
+ * therefore marks the session for renewal.
  */
 public final class SilentPeerException extends FetchException {
     private static final long serialVersionUID = 1L;

@@ -6,13 +6,14 @@ import io.filereplication.SnapshotOffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Asks members for the snapshots that they can send. */
+/** Lists the snapshots that other members can send. */
 @FunctionalInterface
 public interface SnapshotPeers {
     /**
-     * Returns the snapshots that {@code peer} offers, the newest first. Blocks until the peer has answered.
+     * Returns the snapshots that {@code peer} offers, newest first. Blocks until the peer has responded.
      *
-     * @param needed the lease: this snapshot, and the log after it, stay on the peer for the next 30 seconds; null: nothing
+     * @param needed takes a lease: the peer retains this snapshot, and the log after it, for the next 30 seconds; null
+     *     takes no lease
      */
     List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId needed) throws FetchException, InterruptedException;
 }

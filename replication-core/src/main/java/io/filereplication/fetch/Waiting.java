@@ -5,7 +5,10 @@ import java.time.Duration;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** The waits of one fetch. Each wait is cut into short slices, so that a cancellation is noticed quickly. Used by one thread. */
+/**
+ * Cancellable waiting for one fetch. Each wait is split into short slices, so that a cancellation is noticed quickly.
+ * Used by one thread.
+ */
 final class Waiting {
     private static final Duration SLICE = Duration.ofMillis(100);
 
@@ -42,7 +45,7 @@ final class Waiting {
         check();
     }
 
-    /** The next packet of {@code response}; null if none came within {@code nanos}. */
+    /** Returns the next packet of {@code response}, or null if none arrived within {@code nanos}. */
     PeerTransport.@Nullable Packet next(PeerTransport.Response response, long nanos)
             throws FetchException, InterruptedException {
         long until = nanoTime() + nanos;

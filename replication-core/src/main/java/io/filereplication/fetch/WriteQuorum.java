@@ -26,8 +26,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has enough voters hold the bytes of files before the files are registered. So a registered file survives the loss of any minority of the
- * disks.
+ * Replicates files to a quorum of the voters before the commit, so that a registered file survives the loss of any
+ * minority of the disks.
  *
  * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Small
  * files are offered to all members. Larger files are offered to as many voters as are needed, and to another voter if one of them fails.
@@ -38,15 +38,18 @@ import org.slf4j.LoggerFactory;
 public final class WriteQuorum {
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int MAX_BATCHES_PER_QUEUE = 2;
-    /** Leaves a request to each queue, and one of the member's four permits to other groups. */
+    /** Leaves at least one batch to each queue, and one of the member's four permits to other groups. */
     private static final int MAX_BATCHES_PER_MEMBER = 3;
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
     private static final int MAX_DOUBLINGS = 7;
-    /** If a voter makes no progress for this long, another voter is asked too. */
+    /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
-    /** When a member's queue reaches this length, finished questions are removed. Otherwise the queue of an unreachable member could grow forever. */
+    /**
+     * When a member's queue reaches this length, finished requests are removed. Otherwise the queue of an unreachable
+     * member could grow forever.
+     */
     private static final int MANY = 32_768;
 
     private final NodeId self;
@@ -59,18 +62,18 @@ public final class WriteQuorum {
     private final NodeLog log;
     private final Map<NodeId, Member> members = new HashMap<>();
 
-    /** Sends a request to hold files to a member. */
+    /** Sends hold requests to members. */
     @FunctionalInterface
     public interface Peers {
-        /** Blocks until the member has answered for each file. */
+        /** Blocks until the member has responded, and returns one result for each file. */
         List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException, InterruptedException;
     }
 
     /**
-     * Creates an object that has asked nobody yet.
+     * Creates an instance without pending requests.
      *
      * @param self this node, which holds the files that it puts
-     * @param scheduler its workers wait for the members' answers, up to three workers for each member
+     * @param scheduler its workers wait for the members' responses, up to three workers for each member
      * @param progressTimeout a member that makes no progress for this long no longer counts as a possible holder
      */
     public WriteQuorum(
@@ -116,7 +119,7 @@ public final class WriteQuorum {
     private static final class Wanted {
         final Call call;
         final FileToHold file;
-        /** Voters that were not asked yet. */
+        /** Voters that have not been sent a request for this file yet. */
         final Deque<NodeId> next = new ArrayDeque<>();
 
         final List<HoldRequest> requests = new ArrayList<>();
@@ -132,19 +135,22 @@ public final class WriteQuorum {
         }
     }
 
-    /** The question whether one member holds one file. */
+    /**
+     * The request to one member to hold one file. Such requests are sent in batches, and are repeated until the file
+     * has its quorum.
+     */
     private static final class HoldRequest {
         final Wanted wanted;
         final Member member;
         final boolean isVoter;
         int tries;
-        /** The bytes that the member had at last; -1 until it begins to fetch the file. */
+        /** The number of bytes that the member last reported; -1 until it begins to fetch the file. */
         long received = -1;
 
         long progressNanos;
         /** True if the member fetches other files first. */
         boolean isBusy;
-        /** True if another voter was asked instead. */
+        /** True if the file was offered to another voter in place of this one. */
         boolean isReplaced;
         /** True if the member will never hold the file. */
         boolean isRejected;
@@ -157,7 +163,7 @@ public final class WriteQuorum {
         }
     }
 
-    /** Questions that wait for a request, and the number of requests in flight. */
+    /** Requests that wait to be sent, and the number of batches in flight. */
     private static final class RequestQueue {
         final Deque<HoldRequest> waiting = new ArrayDeque<>();
         int batches;
@@ -167,7 +173,7 @@ public final class WriteQuorum {
         final NodeId id;
         final RequestQueue single = new RequestQueue();
         final RequestQueue bulk = new RequestQueue();
-        /** The last progress of any file. */
+        /** The time of the member's last progress on any file. */
         long progressNanos;
 
         Member(NodeId id, long now) {
@@ -177,8 +183,9 @@ public final class WriteQuorum {
     }
 
     /**
-     * Completes when enough voters hold each of these files, with the round of their promises. Fails with {@link TooFewCopiesException} if
-     * too few voters can hold a file, or with {@link ChangeRefusedException} if the reason is that this node is not a member.
+     * Completes when a quorum holds each of these files, with the round of the holders' promises. Fails with
+     * {@link TooFewCopiesException} if too few voters can hold a file, or with {@link ChangeRefusedException} if the
+     * reason is that this node is not a member.
      *
      * @param copies the number of voters that must hold each file; 0 means a majority
      * @param isHere true if this node already holds the files
@@ -215,7 +222,8 @@ public final class WriteQuorum {
     private void begin(Wanted wanted, Set<NodeId> voters) {
         List<NodeId> others = order.candidates(self, wanted.file.path());
         others.stream().filter(voters::contains).forEach(wanted.next::add);
-        // The resolver leaves out resting peers. They are asked last, because they may recover before the others do.
+        // The resolver omits peers that failed authentication. They are tried last, because they may recover before the
+        // others do.
         voters.stream()
                 .filter(voter -> !voter.equals(self) && !others.contains(voter))
                 .forEach(wanted.next::add);
@@ -262,7 +270,7 @@ public final class WriteQuorum {
         }
     }
 
-    // One request.
+    // One batch of requests.
 
     private void sendBatch(Member member, RequestQueue queue) {
         List<HoldRequest> requests = take(queue);
@@ -385,7 +393,7 @@ public final class WriteQuorum {
         }
     }
 
-    /** Fails the call if too few voters hold the file or may still do so. */
+    /** Fails the call if the file can no longer reach its quorum. */
     private void failIfHopeless(Wanted wanted) {
         TooFewCopiesException failure = null;
         synchronized (this) {
@@ -405,7 +413,7 @@ public final class WriteQuorum {
         }
     }
 
-    /** Members hold no files for an outsider, so their reasons would mislead. */
+    /** Members reject the hold requests of a non-member, so their reasons would be misleading. */
     private ChangeRefusedException notMember(FileToHold file) {
         return new ChangeRefusedException(
                 ChangeRefusedException.Reason.NOT_SENT,

@@ -1,7 +1,9 @@
 /**
- * Fetches the bytes of a version from a peer. {@link io.filereplication.fetch.Fetcher} is the port that the puller calls.
- * {@link io.filereplication.PeerResolver} decides the order in which peers are asked. {@link io.filereplication.fetch.FetchException}
- * says why a fetch failed. {@link io.filereplication.fetch.AuthenticatedFetcher} fetches over authenticated sessions and a
+ * The client side of the wire protocol: fetches the bytes of a file version from a peer, and replicates new files to a
+ * quorum ({@link io.filereplication.fetch.WriteQuorum}). {@link io.filereplication.fetch.Fetcher} is the port that the
+ * puller calls. {@link io.filereplication.PeerResolver} decides the order in which peers are tried.
+ * {@link io.filereplication.fetch.FetchException} says why a fetch failed.
+ * {@link io.filereplication.fetch.AuthenticatedFetcher} fetches over authenticated sessions and a
  * {@link io.filereplication.fetch.PeerTransport}.
  *
  * <p><b>Place in the flow:</b> between {@code pull}, which decides what to fetch and when, and the wire.

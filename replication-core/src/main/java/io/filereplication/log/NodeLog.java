@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 
 /**
- * The log of one group on one node. Each line begins with the node and the group, as in Ratis:
+ * The logger of one group on one node (not the Raft log). Each line begins with the node and the group, as in Ratis:
  * {@code n1@group-0123456789AB: ...}.
  *
  * <p>Changes of state are always logged. A repeated failure is logged at most once per {@link #SUMMARY_INTERVAL}, with the
@@ -33,12 +33,12 @@ public final class NodeLog {
         this.ticker = ticker;
     }
 
-    /** Creates the log of {@code group} on {@code node}. Without a group, the lines name only the node. */
+    /** Creates the logger of {@code group} on {@code node}. Without a group, the lines name only the node. */
     public static NodeLog of(NodeId node, @Nullable GroupId group, Ticker ticker) {
         return new NodeLog(group == null ? node.toString() : node + "@" + group.shortName(), ticker);
     }
 
-    /** Creates the log of {@code group} where the node is not known. */
+    /** Creates the logger of {@code group} where the node is not known. */
     public static NodeLog of(GroupId group, Ticker ticker) {
         return new NodeLog(group.shortName(), ticker);
     }
@@ -48,7 +48,7 @@ public final class NodeLog {
         logger.info("{}: " + text, prefixed(arguments));
     }
 
-    /** Logs a change of state that an operator should look at. */
+    /** Logs a change of state that an operator should check. */
     public void warn(Logger logger, String text, @Nullable Object... arguments) {
         logger.warn("{}: " + text, prefixed(arguments));
     }
@@ -91,7 +91,7 @@ public final class NodeLog {
         return more;
     }
 
-    /** The beginning of every line. */
+    /** The prefix of every line. */
     @Override
     public String toString() {
         return name;

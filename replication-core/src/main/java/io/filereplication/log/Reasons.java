@@ -11,8 +11,8 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns a failure into a part of a sentence for people: one line, without Java's class names. Never append a {@link Throwable}
- * to a message. Not for programs.
+ * Formats an exception for use in a human-readable message: one line, without Java class names. Never append a
+ * {@link Throwable} to a message. Not for programs.
  *
  * <pre>
  *   CompletionException(IOException("n2 is busy"))     n2 is busy
@@ -26,7 +26,7 @@ public final class Reasons {
     /** A wrapper without a message of its own copies the class name of its cause. */
     private static final Pattern CLASS_NAME =
             Pattern.compile("\\b(?:[a-z]\\w*+\\.){2,12}[A-Z][\\w$]*(?:Exception|Error): ");
-    /** Netty begins with its system call: {@code finishConnect(..) failed with error(-111): }. */
+    /** Netty prefixes its messages with the system call: {@code finishConnect(..) failed with error(-111): }. */
     private static final Pattern SYSTEM_CALL = Pattern.compile("^\\w+\\(\\.\\.\\) failed[^:]*: ");
 
     private Reasons() {}

@@ -4,7 +4,8 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * Sends the messages of one answer. Thread-safe. A send blocks until the bytes have left; an interrupt ends it.
+ * Sends the messages of one response. Thread-safe. A send blocks until the bytes have been written; an interrupt aborts
+ * it.
  *
  * <p>After a failed or interrupted send, the channel may still read the message's memory. Do not reuse that memory.
  */

@@ -29,7 +29,9 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Sends or refuses each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit. */
+/**
+ * Sends or rejects each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit.
+ */
 final class FileSender {
     private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);
     private static final int MAX_REPORTED = 1_024;
@@ -47,8 +49,8 @@ final class FileSender {
     /**
      * Creates a sender of {@code files}.
      *
-     * @param isHashedSoon queues a file for hashing that must be hashed before it can be sent. Returns false if this node does not need
-     *     the file
+     * @param isHashedSoon queues a file that must be hashed before it can be sent. Returns false if this node does not
+     *     need the file
      */
     FileSender(
             FileSource files,
@@ -66,7 +68,7 @@ final class FileSender {
 
     private record Copy(FilePath path, Sha256 sha256) {}
 
-    /** Answers the items in order, on the calling thread. */
+    /** Sends or rejects the items in order, on the calling thread. */
     void send(NodeId peer, List<RequestedItem> items, ResponseWriter response) throws IOException {
         for (int i = 0; i < items.size(); i++) {
             RequestedItem item = items.get(i);
@@ -81,7 +83,7 @@ final class FileSender {
         response.trailer();
     }
 
-    /** Returns the reason why the item is refused, or null if it was answered. */
+    /** Returns the reason why the item is rejected, or null if it was served. */
     private @Nullable RefusalCode sendItem(NodeId peer, int item, WantedRange wanted, ResponseWriter response)
             throws IOException {
         if (wanted.badCopy()) {
@@ -96,7 +98,7 @@ final class FileSender {
             opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.INTERRUPTED) {
-                // This thread is being stopped. BUSY makes the peer ask again.
+                // This thread is being stopped. BUSY makes the peer retry.
                 return RefusalCode.BUSY;
             }
             log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), Reasons.of(e));
@@ -171,7 +173,7 @@ final class FileSender {
         return interrupted;
     }
 
-    /** Accepts one report per copy and minute, because one verification answers all peers. */
+    /** Accepts one report per copy and minute, because one verification covers the reports of all peers. */
     private synchronized boolean isNewReport(WantedRange bad) {
         long now = scheduler.nanoTime();
         reported.values().removeIf(at -> now - at >= QUIET_NANOS);

@@ -38,14 +38,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Answers the handshakes and requests of peers. Every member has one server for the files of a group, whether it leads or not, and one for
- * the snapshots of a state machine.
+ * Handles the handshakes and requests of peers. Every member has one server for the files of a group, whether it leads
+ * or not, and one for the snapshots of a state machine.
  *
- * <p>A request passes these checks in order: session and MAC, counter, membership of the requester, a free transfer permit.
- * Then for each file: path, a whole copy on the disk, offset.
+ * <p>A request passes these checks in order: session and MAC, counter, membership of the requester, a free transfer
+ * permit. Then for each file: path, a complete copy on the disk, offset.
  *
- * <p>A sender that has not proven the secret gets one uniform refusal. The number of concurrent refusals and handshake answers
- * is limited; a sender above the limit gets no answer.
+ * <p>An unauthenticated sender gets the uniform rejection. The number of concurrent rejections and hello responses is
+ * limited; a sender above the limit gets no response.
  *
  * <p>Thread-safe.
  */
@@ -72,7 +72,7 @@ public final class FileServer implements AutoCloseable {
     /**
      * Creates a server for the files of a group, without sessions.
      *
-     * @param members the nodes that may ask for files
+     * @param members the nodes that may request files
      * @param verifySoon queues a registered file for hashing, because its copy is unverified or a peer got bad bytes from it. Returns false
      *     if this node does not need the file. Must not block
      * @param capacity shared by the servers of all groups on this node
@@ -141,14 +141,14 @@ public final class FileServer implements AutoCloseable {
     }
 
     /**
-     * Answers {@code request} on {@code out} and returns when the answer or refusal has been sent.
+     * Handles {@code request} and returns when the response, which may be a rejection, has been sent on {@code out}.
      *
      * <p>Blocks on the disk, on the peer and on the bandwidth limit. Never call it on an event loop.
      *
      * @param request read-only; must stay unchanged until this method returns
-     * @return false if the sender must get no answer at all, not even an end of the stream, because too many such answers are
-     *     being sent
-     * @throws IOException if the answer could not be sent completely
+     * @return false if the sender must get no response at all, not even an end of the stream, because too many such
+     *     responses are being sent
+     * @throws IOException if the response could not be sent completely
      */
     public boolean serve(ByteBuffer request, AnswerChannel out) throws IOException {
         WatchedChannel channel = new WatchedChannel(out, scheduler);
@@ -180,7 +180,10 @@ public final class FileServer implements AutoCloseable {
         return handleProven(proven, out);
     }
 
-    /** The session exists even if no permit is free for its answer. The hello is then used up, and a replay of it opens no further session. */
+    /**
+     * The session exists even if no permit is free for its response. The hello is then used up, and a replay of it
+     * opens no further session.
+     */
     private boolean handleHello(HelloResult hello, WatchedChannel out) throws IOException {
         counters.hellos.increment();
         Semaphore few = hello.opensSession() ? capacity.helloAnswers : capacity.sessionlessAnswers;
@@ -193,7 +196,7 @@ public final class FileServer implements AutoCloseable {
         return sendOneOfFew(Unproven.message(), capacity.unprovenAnswers, out);
     }
 
-    /** Sends an answer to a sender that has not proven the secret, if a permit is free. */
+    /** Sends a response to an unauthenticated sender, if a permit is free. */
     private boolean sendOneOfFew(ByteBuffer message, Semaphore few, WatchedChannel out) throws IOException {
         if (!few.tryAcquire()) {
             counters.unanswered.increment();
@@ -212,7 +215,7 @@ public final class FileServer implements AutoCloseable {
         NodeId peer = request.client();
         Set<NodeId> known = members.members();
         if (!known.contains(peer)) {
-            // Without a known configuration, members cannot be told from strangers.
+            // Without a known configuration, members cannot be distinguished from non-members.
             RefusalCode code = known.isEmpty() ? RefusalCode.BUSY : RefusalCode.NOT_MEMBER;
             counters.rejectedNonMember(code);
             return sendRefusal(request, code, capacity.strangersRefusals, out);
@@ -311,7 +314,10 @@ public final class FileServer implements AutoCloseable {
         return sendShort(request, message.flip(), permits, out);
     }
 
-    /** Sends a short answer if a permit is free. Without this limit, one peer that reads no answers could block every thread. */
+    /**
+     * Sends a short response if a permit is free. Without this limit, one peer that reads no responses could block
+     * every thread.
+     */
     private boolean sendShort(ProvenRequest request, ByteBuffer message, Permits permits, WatchedChannel out)
             throws IOException {
         try (Permits.Permit permit = permits.enter(request.client())) {
@@ -324,7 +330,7 @@ public final class FileServer implements AutoCloseable {
         }
     }
 
-    /** Sends a message that is the whole answer. */
+    /** Sends a response that consists of one message. */
     private void sendWatched(ByteBuffer message, Duration timeout, WatchedChannel out) throws IOException {
         out.sendWatched(message, timeout, counters.stalledReaders::increment);
     }
@@ -334,7 +340,7 @@ public final class FileServer implements AutoCloseable {
         return counters.snapshot(paused, capacity.unserved(), sessions.provenByNode(), sessions.unproven());
     }
 
-    /** Answers all new requests with {@code busy}. Running transfers continue. Idempotent. */
+    /** Rejects all new requests as {@code busy}. Running transfers continue. Idempotent. */
     public void pause() {
         if (!paused) {
             paused = true;
@@ -350,7 +356,7 @@ public final class FileServer implements AutoCloseable {
         }
     }
 
-    /** Aborts the running answers and refuses further requests. Does not wait. Idempotent. */
+    /** Aborts the running responses and rejects further requests. Does not wait. Idempotent. */
     @Override
     public void close() {
         closed = true;
@@ -362,14 +368,14 @@ public final class FileServer implements AutoCloseable {
         return name;
     }
 
-    /** Holds files that a member is about to register. */
+    /** Handles hold requests: stores files that a member is about to register. */
     @FunctionalInterface
     public interface Holder {
         /**
          * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in the
          * background. Blocks on the network and the disk.
          *
-         * @return an answer for each file, in order
+         * @return a result for each file, in order
          */
         List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) throws InterruptedException;
     }

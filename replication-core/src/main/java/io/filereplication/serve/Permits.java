@@ -5,7 +5,7 @@ import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** A limited number of permits, in total and per peer. Thread-safe and non-blocking. */
+/** A non-blocking semaphore with a total limit and a limit per peer. Thread-safe. */
 final class Permits {
     private final int max;
     private final int maxPerPeer;

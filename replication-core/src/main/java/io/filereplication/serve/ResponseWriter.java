@@ -12,17 +12,17 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
 /**
- * Collects the messages of one answer in a direct buffer and sends several at once. Sends a {@code wait} message when nothing
- * has left for a while. File data is read from the disk directly into the send buffer.
+ * Batches the messages of one response in a direct buffer. Sends a {@code wait} keep-alive when nothing has been sent
+ * for a while. File data is read from the disk directly into the send buffer.
  *
- * <p>The serving thread calls all methods except the timer's tasks. The lock belongs to this answer alone and is held during a
- * send. It keeps sealing and sending in order between the serving thread and the worker that sends {@code wait}. The worker
- * never waits for the lock. The lock is not held while the disk is read.
+ * <p>The serving thread calls all methods except the timer's tasks. The lock belongs to this response alone and is held
+ * during a send. The lock keeps sealing and sending in order between the serving thread and the worker that sends
+ * {@code wait}. The worker never waits for the lock. The lock is not held while the disk is read.
  *
  * <pre>
- *   0 ... sent        has left
- *   sent ... sealed   whole messages that wait to be sent together
- *   sealed ...        the frame being read from the disk: room for its header, then its data
+ *   0 ... sent        already sent
+ *   sent ... sealed   complete messages that wait to be sent together
+ *   sealed ...        the frame being read from the disk: space for its header, then its data
  * </pre>
  */
 final class ResponseWriter implements AutoCloseable {
@@ -127,7 +127,9 @@ final class ResponseWriter implements AutoCloseable {
         }
     }
 
-    /** Runs on the timer thread. Gives up a stalled reader or has a worker send {@code wait}. */
+    /**
+     * Runs on the timer thread. Aborts the response if its reader has stalled, or schedules a {@code wait} on a worker.
+     */
     private void tick() {
         if (closed) {
             return;
@@ -148,7 +150,7 @@ final class ResponseWriter implements AutoCloseable {
 
     /** Runs on a worker. */
     private void sayWait() {
-        // If the lock is taken, a message is on its way, so no wait message is needed.
+        // If the lock is held, a message is being sent, so no keep-alive is needed.
         if (!order.tryLock()) {
             return;
         }
@@ -173,7 +175,7 @@ final class ResponseWriter implements AutoCloseable {
         }
     }
 
-    /** Stops the timer, aborts an answer without a trailer, and waits until no thread uses the buffer. */
+    /** Stops the timer, aborts a response without a trailer, and waits until no thread uses the buffer. */
     @Override
     public void close() {
         tick.cancel();

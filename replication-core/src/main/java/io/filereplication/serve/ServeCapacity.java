@@ -12,31 +12,37 @@ import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The limits that the file servers of all groups on one node share: permits for transfers and refusals, permits for answers to
- * senders that have not proven the secret, buffers and bandwidth. A node with ten groups therefore uses the threads and the
- * memory of one.
+ * The limits that the file servers of all groups on one node share: permits for transfers, for rejections and for
+ * responses to unauthenticated senders, as well as buffers and bandwidth. A node with ten groups therefore uses the
+ * threads and the memory of one.
  *
  * <p>Thread-safe and non-blocking.
  */
 public final class ServeCapacity {
-    /** Concurrent answers to hellos that opened a session. The same number applies separately to uniform refusals. */
+    /**
+     * Maximum number of concurrent responses to hellos that opened a session. The same limit applies separately to
+     * uniform rejections.
+     */
     public static final int MAX_UNPROVEN_ANSWERS = 4;
     /**
-     * Concurrent answers to hellos that opened no session. An attacker can replay a recorded hello any number of times. Such
-     * answers therefore have their own permits.
+     * Maximum number of concurrent responses to hellos that opened no session. These responses have their own permits,
+     * because an attacker can replay a recorded hello any number of times.
      */
     public static final int MAX_SESSIONLESS_ANSWERS = 2;
     /**
-     * Maximum time that an answer to an unproven sender keeps its permit. The answer is one short message that was already
-     * handed over. An honest peer still receives it if it leaves later.
+     * Timeout after which a response to an unauthenticated sender releases its permit. The response is one short
+     * message that was already passed to the transport, so an honest peer still receives it if it is sent later.
      */
     public static final Duration UNPROVEN_LIMIT = Duration.ofSeconds(3);
-    /** Concurrent refusals of whole requests to senders that know the secret but are not known members. */
+    /**
+     * Maximum number of concurrent rejections of entire requests from senders that know the secret but are not known
+     * members.
+     */
     public static final int MAX_STRANGERS_REFUSALS = 4;
     /** The same limit for one node name. Anybody who knows the secret can claim any name. */
     public static final int MAX_STRANGERS_REFUSALS_PER_NAME = 2;
 
-    /** Concurrent requests to hold files. */
+    /** Maximum number of concurrent hold requests. */
     public static final int MAX_HOLDS = 12;
     /** The same limit for one member. */
     public static final int MAX_HOLDS_PER_PEER = 4;
@@ -44,17 +50,26 @@ public final class ServeCapacity {
     final BandwidthLimits<NodeId> outgoing;
     final Scheduler scheduler;
     final TransferBuffers buffers = new TransferBuffers();
-    /** Permits for refusals to members, and for offers of snapshots, which are as short. */
+    /** Permits for rejections sent to members, and for snapshot lists, which are equally short. */
     final Permits refusals;
-    /** Permits for refusals to senders that are not known members. They are separate, so that strangers cannot use up the refusals for members. */
+    /**
+     * Permits for rejections sent to non-members. They are separate, so that non-members cannot exhaust the permits of
+     * members.
+     */
     final Permits strangersRefusals = new Permits(MAX_STRANGERS_REFUSALS, MAX_STRANGERS_REFUSALS_PER_NAME);
-    /** Permits for requests to hold files. They are separate from transfers, because two nodes may fetch from each other to hold files. */
+    /**
+     * Permits for hold requests. They are separate from transfers, because two nodes may fetch from each other to hold
+     * files.
+     */
     final Permits holds = new Permits(MAX_HOLDS, MAX_HOLDS_PER_PEER);
-    /** Permits for answers to hellos that opened a session. */
+    /** Permits for responses to hellos that opened a session. */
     final Semaphore helloAnswers = new Semaphore(MAX_UNPROVEN_ANSWERS);
-    /** Permits for answers to hellos that opened no session: repeated hellos, no room, or no common version. */
+    /**
+     * Permits for responses to hellos that opened no session: a repeated hello, a full session table, or no common
+     * version.
+     */
     final Semaphore sessionlessAnswers = new Semaphore(MAX_SESSIONLESS_ANSWERS);
-    /** Permits for uniform refusals, and for ends of answers for unserved groups. */
+    /** Permits for uniform rejections, and for closing the responses of groups that are not served. */
     final Semaphore unprovenAnswers = new Semaphore(MAX_UNPROVEN_ANSWERS);
 
     private final Permits transfers;
@@ -67,7 +82,7 @@ public final class ServeCapacity {
      * Creates the shared capacity with all permits free.
      *
      * @param outgoing bandwidth limit for outgoing bytes
-     * @param scheduler watches answers; its creator closes it after the servers
+     * @param scheduler runs the timeouts of responses; its creator closes it after the servers
      */
     public ServeCapacity(ServeConfig config, BandwidthLimits<NodeId> outgoing, Scheduler scheduler) {
         this.outgoing = Objects.requireNonNull(outgoing, "outgoing");
@@ -84,10 +99,10 @@ public final class ServeCapacity {
     }
 
     /**
-     * Counts a message for a group that this node does not serve, and ends its answer. Writes nothing if too many answers to
-     * unproven senders are being written. Blocks at most for {@link #UNPROVEN_LIMIT}.
+     * Counts a message for a group that this node does not serve, and closes its response. Writes nothing if too many
+     * responses to unauthenticated senders are being written. Blocks at most for {@link #UNPROVEN_LIMIT}.
      *
-     * @param end ends the answer; receives an empty message
+     * @param end closes the response; receives an empty message
      */
     public void endUnserved(AnswerChannel end) throws IOException {
         unserved.increment();
@@ -120,11 +135,11 @@ public final class ServeCapacity {
     /**
      * The current usage of the shared capacity.
      *
-     * @param transfers file answers being sent
-     * @param helloAnswers answers being written to hellos that opened a session
-     * @param sessionlessAnswers answers being written to hellos that opened no session
-     * @param unprovenAnswers uniform refusals and ends for unserved groups being written
-     * @param refusals refusals of whole requests being written, to members and others
+     * @param transfers responses with file bytes being sent
+     * @param helloAnswers responses being written to hellos that opened a session
+     * @param sessionlessAnswers responses being written to hellos that opened no session
+     * @param unprovenAnswers uniform rejections, and empty responses for unserved groups, being written
+     * @param refusals rejections of entire requests being written, to members and others
      * @param buffers buffers in use
      * @param idleBuffers free buffers that wait for reuse
      */

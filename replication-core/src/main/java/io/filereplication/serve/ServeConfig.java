@@ -6,18 +6,18 @@ import java.time.Duration;
 /**
  * Limits for serving, shared by all groups of a node.
  *
- * @param maxTransfers concurrent answers to all peers; each has a buffer of 1 MiB
- * @param maxTransfersPerPeer concurrent answers to one peer
- * @param maxSmallTransfers extra permits for answers of at most {@link Protocol#SMALL_RESPONSE_BYTES}; one peer gets at most half
- *     of them
+ * @param maxTransfers concurrent responses to all peers; each has a buffer of 1 MiB
+ * @param maxTransfersPerPeer concurrent responses to one peer
+ * @param maxSmallTransfers extra permits for responses of at most {@link Protocol#SMALL_RESPONSE_BYTES}; one peer gets
+ *     at most half of them
  */
 public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmallTransfers) {
-    /** Maximum time for one message of at most 1 MiB to leave. After that, the server gives up the reader. */
+    /** Timeout for sending one message of at most 1 MiB. When it expires, the server aborts the response. */
     static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
-    /** Time without a message after which the server sends {@code wait}. Peers rely on this value. */
+    /** Idle time after which the server sends a {@code wait} keep-alive. Peers rely on this value. */
     static final Duration WAIT_INTERVAL = Duration.ofSeconds(1);
 
-    /** By default a peer has five workers with two open requests each. */
+    /** By default a peer has five workers with two requests in flight each. */
     private static final int MIN_REFUSALS_PER_PEER = 10;
     /** Enough that one peer cannot take all permits. */
     private static final int MIN_REFUSALS = 2 * MIN_REFUSALS_PER_PEER;
@@ -28,27 +28,38 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
         range("maxSmallTransfers", maxSmallTransfers, 1_024);
     }
 
-    /** 24 transfers. */
+    /** Returns the limits for 24 transfers. */
     public static ServeConfig defaults() {
         return of(24);
     }
 
-    /** The limits of a node with {@code maxTransfers}: two thirds of them for one peer, and 4 more for small answers. */
+    /**
+     * The limits of a node with {@code maxTransfers}: two thirds of them for one peer, and 4 more for small responses.
+     */
     public static ServeConfig of(int maxTransfers) {
         return new ServeConfig(maxTransfers, Math.max(1, maxTransfers * 2 / 3), 4);
     }
 
-    /** Concurrent refusals of whole requests to members. Each one blocks a thread until the data before it on the connection has left. */
+    /**
+     * Maximum number of concurrent rejections of entire requests from members. Each one blocks a thread until the data
+     * before it on the connection has been sent.
+     */
     public int maxRefusals() {
         return Math.max(MIN_REFUSALS, maxTransfers);
     }
 
-    /** Concurrent refusals to one member. A member can have more open requests than transfer permits, and each request needs an answer. */
+    /**
+     * Maximum number of concurrent rejections sent to one member. A member can have more requests in flight than
+     * transfer permits, and each request needs a response.
+     */
     public int maxRefusalsPerPeer() {
         return Math.max(MIN_REFUSALS_PER_PEER, maxTransfersPerPeer);
     }
 
-    /** Number of threads that must call the servers: one for each concurrent answer, so that no answer waits for a thread. */
+    /**
+     * Number of threads that must call the servers: one for each concurrent response, so that no response waits for a
+     * thread.
+     */
     public int threads() {
         return maxTransfers
                 + maxSmallTransfers

@@ -28,10 +28,10 @@ final class ServeCounters {
     private final Map<ProofFailure, LongAdder> authFailures = new ConcurrentHashMap<>();
     private final Map<RefusalCode, LongAdder> refusals = new ConcurrentHashMap<>();
     private final Map<NodeId, OfPeer> peers = new ConcurrentHashMap<>();
-    /** Counts for all members above {@link #MAX_PEERS}. Nothing shows them. */
+    /** Shared counters for all members beyond {@link #MAX_PEERS}. They are never reported. */
     private final OfPeer others = new OfPeer();
 
-    /** Counts a message without valid proof. */
+    /** Counts a message that failed authentication. */
     void unproven(ProofFailure failure) {
         authFailures.computeIfAbsent(failure, key -> new LongAdder()).increment();
     }
@@ -41,7 +41,7 @@ final class ServeCounters {
         of(member).requests.increment();
     }
 
-    /** Counts a refused request of an unknown sender. Its name is not stored. */
+    /** Counts a rejected request of a non-member. Its name is not stored. */
     void rejectedNonMember(RefusalCode code) {
         count(refusals, code);
     }

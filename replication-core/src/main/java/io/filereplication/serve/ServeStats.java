@@ -9,23 +9,23 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * Counters and current state of one group's server. Each number is read separately, so two numbers may differ by a moment.
+ * Counters and current state of one group's server. Each number is read separately, so the numbers are not an atomic
+ * snapshot.
  *
- * @param paused true if the server answers every request with {@code busy}
- * @param transfers answers being sent now
- * @param requests proven requests
- * @param files whole or partial files sent
+ * @param paused true if the server rejects every request as {@code busy}
+ * @param transfers responses being sent now
+ * @param requests authenticated requests
+ * @param files complete or partial files sent
  * @param bytes file bytes sent
  * @param waits wait messages sent
- * @param stalledReaders answers given up because the peer did not read them
- * @param hellos genuine hellos, with or without a new session
- * @param unanswered messages that got no answer because too many handshakes or refusals were being written
+ * @param stalledReaders responses aborted because the peer did not read them
+ * @param hellos authentic hellos, with or without a new session
+ * @param unanswered messages that got no response because too many hello responses or rejections were being written
  * @param unserved messages for groups that this node does not serve (yet); counted for the node, so equal in each group
- * @param authFailures messages without valid proof, by kind; they got the uniform refusal or no answer
- * @param refusals refusals of files and of whole requests, by reason
- * @param peers counters of each member that has proven itself
- * @param provenSessions sessions of members that have proven the secret; a removed member's session counts until its next
- *     request
+ * @param authFailures messages that failed authentication, by kind; they got the uniform rejection or no response
+ * @param refusals rejections of files and of entire requests, by reason
+ * @param peers counters of each authenticated member
+ * @param provenSessions sessions of authenticated members; a removed member's session counts until its next request
  * @param unprovenSessions sessions that wait for the first request of a member
  */
 public record ServeStats(
@@ -50,12 +50,12 @@ public record ServeStats(
         peers = Map.copyOf(peers);
     }
 
-    /** Number of messages without valid proof, of every kind. */
+    /** Number of messages that failed authentication, of every kind. */
     public long authFailure() {
         return sum(authFailures);
     }
 
-    /** Number of refusals, for every reason. */
+    /** Number of rejections, for every reason. */
     public long refused() {
         return sum(refusals);
     }

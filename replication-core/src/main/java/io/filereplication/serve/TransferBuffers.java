@@ -12,7 +12,7 @@ import java.util.ArrayDeque;
  * the buffer. Such a buffer is dropped and freed later, and the next transfer gets a new one.
  */
 final class TransferBuffers {
-    /** Room for the frame of one chunk and many short messages. */
+    /** Space for the frame of one chunk and many short messages. */
     static final int BYTES = Protocol.CHUNK_BYTES + 4_096;
 
     private final ArrayDeque<ByteBuffer> free = new ArrayDeque<>();

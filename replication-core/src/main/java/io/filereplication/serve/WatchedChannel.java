@@ -7,7 +7,7 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An answer channel with a timeout for readers that do not take their messages. A timeout interrupts the sending thread. The
+ * A response channel with a send timeout, for peers that stop reading. A timeout interrupts the sending thread. The
  * interrupt flag is cleared when the send ends.
  *
  * <p>One thread sends at a time. The other methods may be called by any thread.
@@ -28,7 +28,7 @@ final class WatchedChannel {
         this.scheduler = scheduler;
     }
 
-    /** Sends the remaining bytes. Blocks until they have left or the reader is given up. */
+    /** Sends the remaining bytes. Blocks until they have been written or the channel is aborted. */
     void send(ByteBuffer message) throws IOException {
         synchronized (guard) {
             throwIfGivenUp();
@@ -52,7 +52,10 @@ final class WatchedChannel {
         }
     }
 
-    /** Sends a message that is the whole answer. If this takes longer than {@code timeout}, gives up the reader and runs {@code stalled}. */
+    /**
+     * Sends a response that consists of one message. If this takes longer than {@code timeout}, aborts the channel and
+     * runs {@code stalled}.
+     */
     void sendWatched(ByteBuffer message, Duration timeout, Runnable stalled) throws IOException {
         Scheduler.Cancellable watch = scheduler.schedule(timeout, () -> {
             if (giveUpIfStalled(timeout)) {
@@ -72,7 +75,10 @@ final class WatchedChannel {
         }
     }
 
-    /** Gives up the reader if the current message has been leaving for {@code timeout}. Returns true if this call did so. */
+    /**
+     * Aborts the channel if the current send has been blocked for {@code timeout}. Returns true if this call aborted
+     * it.
+     */
     boolean giveUpIfStalled(Duration timeout) {
         synchronized (guard) {
             boolean stalled = sending != null && scheduler.nanoTime() - sinceNanos >= timeout.toNanos();
@@ -84,7 +90,7 @@ final class WatchedChannel {
         }
     }
 
-    /** Aborts the running send and refuses later ones. */
+    /** Aborts the running send and fails later ones. */
     void giveUp() {
         synchronized (guard) {
             givenUp = true;

@@ -1,9 +1,10 @@
 /**
- * The serving side: decides which peer may read which file, from which byte, and how many at once.
+ * The server side of the wire protocol: authenticates and authorizes requests, limits concurrent transfers, and sends
+ * the requested ranges of files.
  *
  * <p><b>Place in the flow:</b> between a peer's request, which an adapter delivers, and the local files.
  *
- * <p><b>Invariant:</b> a sender that has not proven the cluster's secret gets one uniform refusal and learns nothing.
+ * <p><b>Invariant:</b> an unauthenticated sender gets the uniform rejection and learns nothing.
  */
 @NullMarked
 package io.filereplication.serve;

@@ -5,20 +5,20 @@ import java.util.Map;
 import java.util.OptionalLong;
 
 /**
- * Limits the bytes per second in one direction, for the node as a whole and for each peer. There is no limit at first. Limits
- * can be changed at any time and also apply to running transfers.
+ * Token buckets that limit the bytes per second in one direction, for the node as a whole and for each peer. Initially
+ * there is no limit. Limits can be changed at any time and also apply to running transfers.
  *
- * <p>Thread-safe; nothing blocks. One call may take more than is free, so that a chunk of any size can pass. The next call then
- * waits until the excess is paid back.
+ * <p>Thread-safe; nothing blocks. One call may take more than the available budget, so that a chunk of any size can
+ * pass. The next call then waits until the excess is paid back.
  *
  * @param <K> type of the peers' names
  */
 public final class BandwidthLimits<K> {
-    /** Peers that are tracked at once. Above this number, idle peers are forgotten. */
+    /** Maximum number of tracked peers. Above this number, idle peers are evicted. */
     private static final int MAX_PEERS = 1_024;
 
     private static final double NANOS_PER_SECOND = 1e9;
-    /** Budget that an idle transfer can save, in seconds of its rate. */
+    /** The burst size: the budget that an idle transfer can accumulate, in seconds of its rate. */
     private static final double SAVED_SECONDS = 0.1;
 
     private final Ticker ticker;
@@ -111,7 +111,10 @@ public final class BandwidthLimits<K> {
         return bytesPerSecond.isPresent() ? bytesPerSecond.getAsLong() : Double.POSITIVE_INFINITY;
     }
 
-    /** The free budget of a rate, in bytes. Negative after an overdraft. Guarded by the limits. */
+    /**
+     * One token bucket: the available budget of a rate, in bytes. Negative after an overdraft. Guarded by the enclosing
+     * instance.
+     */
     private static final class Share {
         private double rate = Double.POSITIVE_INFINITY;
         private double free;

@@ -2,7 +2,7 @@ package io.filereplication.time;
 
 import java.time.Duration;
 
-/** A moment on the monotonic clock. */
+/** A deadline on the monotonic clock. */
 public final class Deadline {
     private final Ticker clock;
     private final long at;

@@ -30,7 +30,10 @@ public interface Scheduler extends Ticker, AutoCloseable {
         }
     }
 
-    /** Like {@link #execute}, but never refuses a task. While too many tasks are waiting, it retries every {@link #WHEN_FULL}. */
+    /**
+     * Like {@link #execute}, but never rejects a task. While too many tasks are waiting, it retries every
+     * {@link #WHEN_FULL}.
+     */
     default void executeSoon(Runnable task) {
         if (!tryExecute(task)) {
             schedule(WHEN_FULL, () -> executeSoon(task));
@@ -49,8 +52,8 @@ public interface Scheduler extends Ticker, AutoCloseable {
     }
 
     /**
-     * Runs {@code step} for each item and returns when all have ended. Meant for steps that wait, for example for a disk. In
-     * production, idle workers run some steps in parallel.
+     * Runs {@code step} for each item and returns when all have ended. Meant for steps that block, for example on a
+     * disk. In production, idle workers run some steps in parallel.
      *
      * <p>If a step throws, no further step begins and this method throws the exception. An interrupt does not stop the loop;
      * the thread's interrupt flag is still set on return.

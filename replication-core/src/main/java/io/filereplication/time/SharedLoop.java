@@ -6,19 +6,22 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs one step for each item and shares the work with idle workers of a scheduler. The caller runs every step that no worker
- * has taken, so it never depends on a free worker.
+ * A parallel loop: runs one step for each item and shares the work with idle workers of a scheduler. The caller runs
+ * every step that no worker has taken, so it never depends on a free worker.
  *
- * <p>Meant for steps that wait: a disk completes many parallel fsyncs in about the time of one. Other workers join only after
- * slow steps, because waking a thread costs more than an fsync in memory.
+ * <p>Meant for steps that block: a disk completes many parallel fsyncs in about the time of one. Other workers join
+ * only after slow steps, because waking a thread costs more than an fsync in memory.
  */
 final class SharedLoop<T> {
     /** Maximum number of threads in the loop, including the caller. */
     static final int MAX_THREADS = 8;
-    /** Steps of this duration make the loop ask for more threads. */
+    /** A step that takes at least this long makes the loop request more threads. */
     static final long SLOW_NANOS = TimeUnit.MICROSECONDS.toNanos(200);
 
-    /** On a busy processor, any step may be slow once. So slow steps must outnumber the fast ones before them, up to this number. */
+    /**
+     * On a busy processor, any step may be slow once. Slow steps must therefore outnumber the preceding fast steps, of
+     * which at most this many are counted.
+     */
     private static final int REMEMBERED_FAST_STEPS = 2;
 
     private final List<T> items;

@@ -20,8 +20,8 @@ import org.slf4j.LoggerFactory;
  * The {@link Scheduler} of a running node: one timer thread and a bounded pool of workers. All are daemon threads with the
  * names {@code name-timer} and {@code name-worker-n}. Idle workers end after a while.
  *
- * <p>At most {@value #MAX_WAITING_TASKS} tasks wait for a worker. Further tasks are refused with
- * {@link RejectedExecutionException}, because so many tasks mean that a caller has no working limit.
+ * <p>At most {@value #MAX_WAITING_TASKS} tasks wait for a worker. Further tasks are rejected with
+ * {@link RejectedExecutionException}, because so many tasks mean that a caller does not bound its work.
  */
 public final class ThreadScheduler implements Scheduler {
     /** Maximum number of tasks that wait for a worker. */

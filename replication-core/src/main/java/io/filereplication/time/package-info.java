@@ -1,5 +1,5 @@
 /**
- * Time, threads and waiting behind interfaces, so that a simulation can control all three.
+ * Interfaces for clocks, threads and waiting, so that a simulation can control all three.
  *
  * <p><b>Place in the flow:</b> below everything that waits or runs later.
  *

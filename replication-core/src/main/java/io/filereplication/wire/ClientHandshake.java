@@ -5,7 +5,7 @@ import java.nio.ByteBuffer;
 import java.util.random.RandomGenerator;
 import javax.crypto.spec.SecretKeySpec;
 
-/** The client's part of the handshake. Used once, by one thread. */
+/** The client side of the handshake. Used once, by one thread. */
 public final class ClientHandshake {
     private final ClusterSecret secret;
     private final KeySchedule schedule;
@@ -38,7 +38,7 @@ public final class ClientHandshake {
      * Verifies the server's {@code response} and returns the session. The client proves to the server that it knows the secret
      * with its first request.
      *
-     * @throws WireException of any kind. An answer to another hello counts as forged
+     * @throws WireException of any kind. A response to another hello counts as forged
      */
     public ClientSession complete(ByteBuffer response) throws WireException {
         if (Unproven.is(response)) {

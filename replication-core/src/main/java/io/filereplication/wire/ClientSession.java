@@ -33,7 +33,7 @@ public final class ClientSession {
         return request(MessageKind.REQUEST, items.size(), RequestCodec.write(items), List.copyOf(items));
     }
 
-    /** Creates a request to hold 1 to {@link Protocol#MAX_HELD_FILES} files. */
+    /** Creates a hold request for 1 to {@link Protocol#MAX_HELD_FILES} files. */
     public Request hold(List<FileToHold> files) {
         if (files.isEmpty() || files.size() > Protocol.MAX_HELD_FILES) {
             throw new IllegalArgumentException(
@@ -42,7 +42,7 @@ public final class ClientSession {
         return request(MessageKind.HOLD, files.size(), HoldCodec.write(files), List.of());
     }
 
-    /** Creates a question for snapshots. {@code needed} is the snapshot that this node needs, or null. */
+    /** Creates a snapshot list request. {@code needed} is the snapshot that this node needs, or null. */
     public Request snapshots(@Nullable SnapshotId needed) {
         return request(MessageKind.SNAPSHOTS, 0, SnapshotCodec.write(needed), List.of());
     }
@@ -69,10 +69,10 @@ public final class ClientSession {
     }
 
     /**
-     * A request and the reader of its answer.
+     * A request and the reader of its response.
      *
      * @param message the bytes to send
-     * @param response accepts only the answer to this request
+     * @param response accepts only the response to this request
      */
     public record Request(ByteBuffer message, ResponseReader response) {}
 }

@@ -9,8 +9,8 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The shared secrets of a cluster, each with an id. This node proves itself with the primary secret and also accepts the
- * others.
+ * The shared secrets of a cluster, each with an id. This node authenticates itself with the primary secret and also
+ * accepts the others.
  *
  * <p>To rotate without downtime:
  * <ol>
@@ -28,9 +28,9 @@ import org.jspecify.annotations.Nullable;
  * <li>One line without a colon. Its characters are the secret, with the id {@code default}.
  * </ul>
  *
- * <p>Thread-safe. A changed file is read again. The file's attributes are checked at most once a second, when a secret is
- * needed or {@link #look()} is called. If the changed file is invalid, this is logged once and the previous secrets stay in
- * use.
+ * <p>Thread-safe. A changed file is reloaded. The file's attributes are checked at most once a second, when a secret is
+ * needed or {@link #look()} is called. If the changed file is invalid, this is logged once and the previous secrets
+ * stay in use.
  */
 public final class ClusterSecrets {
     /** Minimum length of a secret in bytes. */
@@ -55,7 +55,10 @@ public final class ClusterSecrets {
         return new ClusterSecrets(List.of(new ClusterSecret(keyId, secret)), null);
     }
 
-    /** Returns these secrets with {@code secret} as an additional accepted one. The result no longer follows a file. */
+    /**
+     * Returns these secrets with {@code secret} as an additional accepted one. The result is no longer reloaded from a
+     * file.
+     */
     public ClusterSecrets accepting(String keyId, byte[] secret) {
         List<ClusterSecret> all = new ArrayList<>(secrets());
         if (find(keyId, all) != null) {
@@ -66,7 +69,7 @@ public final class ClusterSecrets {
     }
 
     /**
-     * Reads the secrets from {@code file} and follows later changes of the file.
+     * Reads the secrets from {@code file} and reloads them when the file changes.
      *
      * @throws IOException if the file is unreadable or malformed, or if users other than the owner and the group have any
      *     access; for a symbolic link, the target is checked
@@ -92,12 +95,17 @@ public final class ClusterSecrets {
         return new ClusterSecrets(SecretsFile.parse(text, where), null);
     }
 
-    /** Returns the same secrets for {@code node}. The result checks the file on its own and logs with the node's name. */
+    /**
+     * Returns the same secrets for {@code node}. The result polls the file independently and logs with the node's name.
+     */
     public ClusterSecrets forNode(NodeId node) {
         return file == null ? this : new ClusterSecrets(List.of(), file.forNode(node));
     }
 
-    /** Reads the file again if it has changed. Call this regularly, so that changes are logged even when no secret is needed. Reads from the disk. */
+    /**
+     * Reloads the file if it has changed. Call this regularly, so that changes are logged even when no secret is
+     * needed. Reads from the disk.
+     */
     public void look() {
         refresh();
     }

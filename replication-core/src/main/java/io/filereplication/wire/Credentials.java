@@ -7,7 +7,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
 /**
- * The identity that a node proves to its peers. A proof is valid only for one cluster, one group and one pair of nodes.
+ * The identity with which a node authenticates to its peers. A proof is valid only for one cluster, one group and one
+ * pair of nodes.
  *
  * @param secrets the secrets of the cluster
  * @param clusterName distinguishes clusters with the same secret; may be empty, at most {@value #MAX_CLUSTER_NAME_BYTES} UTF-8

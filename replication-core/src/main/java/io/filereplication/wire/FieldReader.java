@@ -53,7 +53,10 @@ final class FieldReader {
         return new SessionId(i64(), i64());
     }
 
-    /** Reads a string with a length byte, at most {@code maxBytes} long. Refuses malformed UTF-8, because its encoding would not be unique. */
+    /**
+     * Reads a string with a length byte, at most {@code maxBytes} long. Rejects malformed UTF-8, because its encoding
+     * would not be unique.
+     */
     String string(int maxBytes) throws WireException {
         int count = u8();
         if (count > maxBytes) {
@@ -81,7 +84,7 @@ final class FieldReader {
         }
     }
 
-    /** Reads magic, version and kind. Refuses a wrong magic or kind and returns the version. */
+    /** Reads magic, version and kind. Rejects a wrong magic or kind and returns the version. */
     int preamble(MessageKind expected) throws WireException {
         if (i32() != Protocol.MAGIC) {
             throw WireException.malformed("A message does not begin with the magic number");
@@ -93,7 +96,7 @@ final class FieldReader {
         return version;
     }
 
-    /** Refuses bytes after the last field. */
+    /** Rejects trailing bytes after the last field. */
     void end() throws WireException {
         if (bytes.hasRemaining()) {
             throw WireException.malformed("A message has " + bytes.remaining() + " bytes too many");

@@ -84,7 +84,7 @@ final class Hello {
         return Arrays.equals(nonce, other);
     }
 
-    /** The whole message with its tag. The tag of the answer covers these bytes. */
+    /** The complete message with its tag. The tag of the response covers these bytes. */
     ByteBuffer message() {
         return ByteBuffer.wrap(message).asReadOnlyBuffer();
     }

@@ -4,8 +4,8 @@ import java.nio.ByteBuffer;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * The server's answer to a hello with a valid tag. The tag of the answer also covers the hello, so that an attacker cannot
- * change the nonces or the version. The layout is the same in every protocol version.
+ * The server's response to a hello with a valid tag. The tag of the response also covers the hello, so that an attacker
+ * cannot change the nonces or the version. The layout is the same in every protocol version.
  *
  * <pre>
  *   0   magic "FREP"        4 bytes
@@ -15,8 +15,8 @@ import javax.crypto.spec.SecretKeySpec;
  *   7   highest version     1 byte
  *   8   server nonce       32 bytes
  *  40   session id         16 bytes, zeros if there is no session
- *  56   chosen version      1 byte; 0 if there is no common version, 255 if there is no room for a session now
- *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it, with the key for hello answers
+ *  56   chosen version      1 byte; 0 if there is no common version, 255 if the server has too many sessions
+ *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it, with the key for hello responses
  * </pre>
  */
 final class HelloResponse {
@@ -24,9 +24,9 @@ final class HelloResponse {
             Protocol.PREAMBLE_BYTES + Protocol.NONCE_BYTES + Protocol.SESSION_ID_BYTES + 1 + Protocol.TAG_BYTES;
     /** Replaces the version if the two sides have none in common. There is no session then. */
     static final int NO_VERSION = 0;
-    /** Replaces the version if the server has no room for a session now. No real version has this number. */
+    /** Replaces the version if the server cannot accept another session now. No real version has this number. */
     static final int TOO_MANY_SESSIONS = 255;
-    /** The session id of an answer without a session. */
+    /** The session id in a response that opens no session. */
     static final SessionId NO_SESSION = new SessionId(0, 0);
 
     final int minVersion;
@@ -43,7 +43,7 @@ final class HelloResponse {
         this.version = version;
     }
 
-    /** Writes the answer to {@code hello} with this session and version. */
+    /** Writes the response to {@code hello} with this session and version. */
     static byte[] write(Hello hello, byte[] serverNonce, SessionId sessionId, int version, SecretKeySpec key) {
         ByteBuffer out = ByteBuffer.allocate(BYTES);
         out.putInt(Protocol.MAGIC).put((byte) Protocol.HELLO_FORMAT).put((byte) MessageKind.HELLO_ANSWER.code());
@@ -75,7 +75,7 @@ final class HelloResponse {
         return transcript(key, hello, message, end).matches(message, end);
     }
 
-    /** Returns true if the answer has a session id exactly when it opens a session. */
+    /** Returns true if the response has a session id exactly when it opens a session. */
     boolean isConsistent() {
         boolean opensNone = version == NO_VERSION || version == TOO_MANY_SESSIONS;
         return opensNone == sessionId.equals(NO_SESSION);

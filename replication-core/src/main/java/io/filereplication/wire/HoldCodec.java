@@ -14,10 +14,10 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Encodes and decodes requests to hold files and their answers.
+ * Encodes and decodes hold requests and their responses.
  *
  * <pre>
- * The request has the header of a request for bytes, with kind 10. Then for each file:
+ * The request has the header of a range request, with kind 10. Then for each file:
  *   0        length of the path      2 bytes, p, 1 to 3,072
  *   2        path                    p bytes, UTF-8
  *   2 + p    digest                 32 bytes, SHA-256 of the whole file
@@ -25,14 +25,14 @@ import java.util.TreeMap;
  *  42 + p    number of attributes    1 byte
  *            each attribute          key length (1 byte), key, value length (2 bytes), value; UTF-8
  *
- * The answer is one message of kind 11 with the file number ffff. After the header, for each file in the order of the request:
+ * The response is one message of kind 11 with the file number ffff. After the header, for each file in the order of the request:
  *   0        state                   1 byte: held, fetching, busy, no room, not wanted
  *   1        round                   8 bytes
  *   9        received                8 bytes
  * </pre>
  */
 final class HoldCodec {
-    /** Bytes per file in the answer. */
+    /** Bytes per file in the response. */
     static final int RESPONSE_BYTES = 1 + 8 + 8;
 
     private static final State[] STATES = State.values();
@@ -108,7 +108,7 @@ final class HoldCodec {
         }
     }
 
-    /** Writes the part of an answer between header and tag. */
+    /** Writes the part of a response between header and tag. */
     static void write(List<HoldAnswer> responses, ByteBuffer out) {
         for (HoldAnswer response : responses) {
             out.put((byte) response.state().number()).putLong(response.round()).putLong(response.receivedBytes());

@@ -20,13 +20,13 @@ import org.bouncycastle.crypto.params.HKDFParameters;
  * <pre>
  * info, one field after another:
  *   label             2 bytes of length, then ASCII, see {@link MessageKind#label}
- *   version           1 byte, the session's; 1 for hellos and their answers
+ *   version           1 byte, the session's; 1 for hellos and their responses
  *   key id            2 bytes of length, then ASCII
  *   cluster name      2 bytes of length, then UTF-8, at most 255 bytes
  *   group             16 bytes
  *   client's node id  2 bytes of length, then UTF-8
  *   server's node id  2 bytes of length, then UTF-8
- *   session id        16 bytes, zeros for hellos and their answers
+ *   session id        16 bytes, zeros for hellos and their responses
  * </pre>
  */
 final class KeySchedule {
@@ -84,7 +84,7 @@ final class KeySchedule {
         return new SecretKeySpec(key, Tagger.ALGORITHM);
     }
 
-    /** Writes a field after its length, so that two different inputs never have the same bytes. */
+    /** Writes a length-prefixed field, so that two different inputs never have the same bytes. */
     private static void field(ByteBuffer info, byte[] value) {
         info.putShort((short) value.length).put(value);
     }

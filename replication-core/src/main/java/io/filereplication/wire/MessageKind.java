@@ -3,7 +3,12 @@ package io.filereplication.wire;
 import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
-/** The kinds of messages. Each authenticated kind has its own key, so that the MAC of one kind is never valid for another. */
+/**
+ * The kinds of messages. Each authenticated kind has its own key, so that the MAC of one kind is never valid for
+ * another.
+ *
+ * <p>The names of the constants are part of the protocol, because the keys are derived from them.
+ */
 public enum MessageKind {
     HELLO(1, "client to server"),
     HELLO_ANSWER(2, "server to client"),
@@ -13,12 +18,12 @@ public enum MessageKind {
     FRAME(6, "server to client"),
     WAIT(7, "server to client"),
     TRAILER(8, "server to client"),
-    /** The answer to a sender that has not proven the secret. It is not authenticated and always has the same bytes. */
+    /** The response to an unauthenticated sender. It has no tag and always has the same bytes. */
     UNPROVEN(9, "server to client"),
-    /** Asks the server to hold files that are about to be registered. */
+    /** A hold request: the server is to store files that are about to be registered. */
     HOLD(10, "client to server"),
     HELD(11, "server to client"),
-    /** Asks the server which snapshots it can send. */
+    /** A snapshot list request: the server is to list the snapshots that it can send. */
     SNAPSHOTS(12, "client to server"),
     OFFERED(13, "server to client");
 

@@ -4,7 +4,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Reads one packet. A packet contains one or more whole messages in one or more buffers. Used by one thread. */
+/** Reads one packet. A packet contains one or more complete messages in one or more buffers. Used by one thread. */
 public final class PacketReader {
     private final List<ByteBuffer> buffers;
     private int current;
@@ -26,7 +26,7 @@ public final class PacketReader {
         return remaining > 0;
     }
 
-    /** Returns true if the packet is the uniform refusal. */
+    /** Returns true if the packet is the uniform rejection. */
     boolean isUnproven() throws WireException {
         return remaining == Protocol.PREAMBLE_BYTES && Unproven.is(peek(Protocol.PREAMBLE_BYTES));
     }

@@ -3,17 +3,17 @@ package io.filereplication.wire;
 import java.util.List;
 
 /**
- * Why a message was not accepted as proof. Used for counters and the local log. The peer never learns the reason. Later versions may add
- * reasons, so a {@code switch} needs a default case.
+ * The reason why a message failed authentication. Used for counters and the local log. The peer never learns the
+ * reason. Later versions may add reasons, so a {@code switch} needs a default case.
  */
 public enum ProofFailure {
-    /** The bytes are no message of the protocol, or of a kind that is not allowed here. */
+    /** The bytes are not a message of the protocol, or are of a kind that is not allowed here. */
     MALFORMED,
     /** A hello names a key id that is not accepted. */
     UNKNOWN_KEY,
     /** The tag of a hello is wrong: another secret, cluster, group or receiver, or a changed message. */
     HELLO_TAG,
-    /** A hello was repeated after its session had been used or had ended. */
+    /** A hello was replayed after its session had been used or had ended. */
     REPEATED_HELLO,
     /** A request names a session that does not exist here, or no longer exists. */
     UNKNOWN_SESSION,
@@ -23,11 +23,11 @@ public enum ProofFailure {
     REQUEST_TAG,
     /** The counter of a request was used before, or is too old to check. */
     REPEATED_COUNTER,
-    /** The tag of an answer to a hello is wrong. */
+    /** The tag of a hello response is wrong. */
     HELLO_ANSWER_TAG,
-    /** The tag of an answer's message is wrong. */
+    /** The tag of a response message is wrong. */
     ANSWER_TAG,
-    /** A message of an answer is authentic but misplaced: repeated, reordered, or from another request. */
+    /** A response message is authentic but misplaced: replayed, reordered, or from another request. */
     ANSWER_PLACE;
 
     private static final List<ProofFailure> OF_SERVERS = List.of(
@@ -40,7 +40,7 @@ public enum ProofFailure {
             REQUEST_TAG,
             REPEATED_COUNTER);
 
-    /** The failures that a server finds in messages of clients. */
+    /** Returns the failures that a server can detect in the messages of clients. */
     public static List<ProofFailure> ofServers() {
         return OF_SERVERS;
     }

@@ -18,19 +18,22 @@ public final class Protocol {
     public static final int CHUNK_BYTES = PrefixDigests.CHUNK_BYTES;
     /** Maximum number of files in one request. */
     public static final int MAX_ITEMS = 256;
-    /** Maximum number of files in one request to hold. With the longest paths and attributes they fit into {@link #MAX_REQUEST_BYTES}. */
+    /**
+     * Maximum number of files in one hold request. With the longest paths and attributes they fit into
+     * {@link #MAX_REQUEST_BYTES}.
+     */
     public static final int MAX_HELD_FILES = 128;
-    /** Maximum number of snapshots that one answer offers. */
+    /** Maximum number of snapshots that one response offers. */
     public static final int MAX_OFFERS = 16;
     /** Maximum number of file bytes in one request, over all its files. */
     public static final int MAX_RESPONSE_BYTES = 8 * CHUNK_BYTES;
-    /** Maximum number of file bytes in a small answer. Small answers have their own lane and permits. */
+    /** Maximum number of file bytes in a small response. Small responses have their own lane and permits. */
     public static final int SMALL_RESPONSE_BYTES = CHUNK_BYTES;
     /** Maximum length of a request: {@link #MAX_ITEMS} files with the longest paths. */
     public static final int MAX_REQUEST_BYTES = 1 << 20;
     /** Length of a frame before its data. */
     public static final int FRAME_HEADER_BYTES = 116;
-    /** Maximum length of an answer's message, without the data of a frame. */
+    /** Maximum length of a response message, without the data of a frame. */
     public static final int MAX_RESPONSE_MESSAGE_BYTES = 120;
 
     /** "FREP". */
@@ -45,7 +48,7 @@ public final class Protocol {
     static final int PREAMBLE_BYTES = 8;
     /** Length of a request before its items: preamble, session, counter. */
     static final int REQUEST_HEADER_BYTES = 32;
-    /** Length of the common header of an answer's messages: preamble, session, counter, sequence number. */
+    /** Length of the common header of response messages: preamble, session, counter, sequence number. */
     static final int RESPONSE_HEADER_BYTES = 40;
     /** The item number of messages about the whole request. */
     static final int WHOLE_REQUEST = 0xffff;

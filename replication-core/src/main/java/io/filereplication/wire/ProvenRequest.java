@@ -8,7 +8,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A request whose sender has proven the secret.
+ * An authenticated request: its sender has proven that it knows the cluster secret.
  *
  * <p>Not thread-safe.
  */
@@ -40,7 +40,7 @@ public final class ProvenRequest {
         return client;
     }
 
-    /** Returns true if the request has its session's version. Otherwise refuse it with {@link RefusalCode#VERSION}. */
+    /** Returns true if the request has its session's version. Otherwise reject it with {@link RefusalCode#VERSION}. */
     public boolean hasSessionsVersion() {
         return sessionsVersion;
     }
@@ -58,7 +58,7 @@ public final class ProvenRequest {
         return HoldCodec.read(count, body);
     }
 
-    /** The snapshot that the client needs, or null if it only wants to know what there is. */
+    /** The snapshot that the client needs, or null if it only wants the list. */
     public @Nullable SnapshotId neededSnapshot() throws WireException {
         return SnapshotCodec.read(count, body);
     }
@@ -68,7 +68,7 @@ public final class ProvenRequest {
         return RequestCodec.read(count, body);
     }
 
-    /** Seals the messages of the answer. */
+    /** Returns the sealer for the messages of the response. */
     public ResponseSealer response() {
         return response;
     }

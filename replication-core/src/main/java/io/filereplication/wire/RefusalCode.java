@@ -3,13 +3,13 @@ package io.filereplication.wire;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Why a server refuses a file or a whole request of a proven peer. The numbers are part of the protocol. Later versions may add codes, so a
- * {@code switch} needs a default case.
+ * The reason why a server rejects a file or an entire request of an authenticated peer. The numbers are part of the
+ * protocol. Later versions may add codes, so a {@code switch} needs a default case.
  */
 public enum RefusalCode {
-    /** This node has no whole copy of the content. */
+    /** This node has no complete copy of the content. */
     FILE_NOT_HERE(1),
-    /** No transfer permit is free, or the file is being verified. Ask again soon. */
+    /** No transfer permit is free, or the file is being verified. Retry soon. */
     BUSY(2),
     /** The file cannot be read from that offset. */
     BAD_OFFSET(3),

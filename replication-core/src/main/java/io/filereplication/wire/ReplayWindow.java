@@ -3,8 +3,8 @@ package io.filereplication.wire;
 import java.util.Arrays;
 
 /**
- * Detects repeated counters of a session. Remembers the last {@value #WIDTH} counters up to the highest. Older counters are
- * refused, so no counter is accepted twice. Not thread-safe.
+ * A sliding window that detects replayed request counters in a session. Remembers the last {@value #WIDTH} counters up
+ * to the highest. Older counters are rejected, so no counter is accepted twice. Not thread-safe.
  */
 public final class ReplayWindow {
     /** Number of counters that are remembered, counted back from the highest. */

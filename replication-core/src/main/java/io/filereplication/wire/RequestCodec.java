@@ -9,7 +9,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes and reads the items of requests. {@link ClientSession} writes the header and the tag, {@link ServerSessions#open} reads them.
+ * Encodes and decodes the items of range requests. {@link ClientSession} writes the header and the tag,
+ * {@link ServerSessions#open} reads them.
  *
  * <pre>
  *   0        magic "FREP"         4 bytes
@@ -28,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  *   3 + p    digest              32 bytes, SHA-256 of the whole file
  *  35 + p    size                 8 bytes, of the file
  *  43 + p    offset               8 bytes; 0 in a report of bad bytes
- *  51 + p    length               8 bytes; 0 only asks if the file is there; 0 in a report of bad bytes
+ *  51 + p    length               8 bytes; 0 only checks that the file exists; 0 in a report of bad bytes
  * </pre>
  */
 final class RequestCodec {

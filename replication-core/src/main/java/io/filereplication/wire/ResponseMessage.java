@@ -7,7 +7,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** A verified message of an answer. Items are numbered from 0 in the order of the request. */
+/** A verified message of a response. Items are numbered from 0 in the order of the request. */
 public sealed interface ResponseMessage {
     /**
      * The peer has the file and sends its bytes next.
@@ -17,13 +17,13 @@ public sealed interface ResponseMessage {
     record Acknowledged(int item, Sha256 prefix) implements ResponseMessage {}
 
     /**
-     * The peer does not send the file, or stops sending it.
+     * The peer rejects the item, or aborts its transfer.
      *
      * @param code the reason, or null if this build does not know it
      */
     record Rejected(int item, @Nullable RefusalCode code) implements ResponseMessage {}
 
-    /** The peer refuses the whole request. The answer ends here. */
+    /** The peer rejects the entire request. The response ends here. */
     record AllRejected(@Nullable RefusalCode code) implements ResponseMessage {}
 
     /**
@@ -34,15 +34,15 @@ public sealed interface ResponseMessage {
     record Frame(int item, long offset, int length, Sha256 prefixAtEnd, List<ByteBuffer> data)
             implements ResponseMessage {}
 
-    /** The whole answer to a request to hold files: one result for each file, in order. */
+    /** The only message of the response to a hold request: one result for each file, in order. */
     record Held(List<HoldAnswer> files) implements ResponseMessage {}
 
-    /** The whole answer to a question for snapshots. */
+    /** The only message of the response to a snapshot list request. */
     record Offered(List<SnapshotOffer> snapshots) implements ResponseMessage {}
 
-    /** The peer is alive and still prepares the next message. */
+    /** A keep-alive: the peer is still preparing the next message. */
     record Wait() implements ResponseMessage {}
 
-    /** The answer is complete. */
+    /** The response is complete. */
     record Trailer() implements ResponseMessage {}
 }

@@ -8,11 +8,11 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads and verifies the answer to one request. Each message must have a valid tag for its kind, session and counter, the next
- * sequence number, and a kind that is allowed at this point. The reader therefore detects any changed, dropped, repeated,
- * reordered or truncated message at once.
+ * Reads and verifies the response to one request. Each message must have a valid tag for its kind, session and counter,
+ * the next sequence number, and a kind that is allowed at this point. The reader therefore detects any changed,
+ * dropped, repeated, reordered or truncated message at once.
  *
- * <p>Used by one thread. After an exception, discard the answer.
+ * <p>Used by one thread. After an exception, discard the response.
  */
 public final class ResponseReader {
     private final int version;
@@ -22,12 +22,12 @@ public final class ResponseReader {
     private final MessageKind request;
     /** Number of files in the request. */
     private final int count;
-    /** The requested ranges, in a request for bytes. */
+    /** The requested ranges, in a range request. */
     private final List<WantedRange> items;
 
     private final Map<MessageKind, Tagger> taggers = new EnumMap<>(MessageKind.class);
     private long sequence;
-    /** The item that is being answered, or was answered last; -1 before the first. */
+    /** The item that is being received, or was received last; -1 before the first. */
     private int item = -1;
     /** Offset of the item's next frame. Equal to the end of the range when no more frames may follow. */
     private long position;
@@ -36,7 +36,10 @@ public final class ResponseReader {
     private long frameBytes;
     private boolean over;
 
-    /** Creates the reader for a request of this kind with {@code count} files. {@code items} is empty unless the request asks for bytes. */
+    /**
+     * Creates the reader for a request of this kind with {@code count} files. {@code items} is empty except in a range
+     * request.
+     */
     ResponseReader(
             int version,
             SessionId session,
@@ -54,7 +57,7 @@ public final class ResponseReader {
         this.items = items;
     }
 
-    /** Returns true if the answer is complete and nothing may follow. */
+    /** Returns true if the response is complete and nothing may follow. */
     public boolean isOver() {
         return over;
     }
@@ -62,8 +65,8 @@ public final class ResponseReader {
     /**
      * Reads the next message of {@code packet}.
      *
-     * @throws WireException if the packet is the uniform refusal and the first of the answer, if the message was not made for this
-     *     position, or if the bytes are no message that the protocol allows here
+     * @throws WireException if the first packet of the response is the uniform rejection, if the message was not sealed
+     *     for this position, or if the bytes are not a message that the protocol allows here
      */
     public ResponseMessage next(PacketReader packet) throws WireException {
         if (sequence == 0 && packet.isUnproven()) {
@@ -99,7 +102,10 @@ public final class ResponseReader {
         return read(kind, place, new FieldReader(message), packet);
     }
 
-    /** Returns the length of the next message without the data of a frame, or 0 if the answer to this request has no such message. */
+    /**
+     * Returns the length of the next message without the data of a frame, or 0 if this kind cannot occur in the
+     * response to this request.
+     */
     private int headerBytes(MessageKind kind, PacketReader packet) throws WireException {
         return switch (kind) {
             case ACKNOWLEDGEMENT -> Protocol.ACKNOWLEDGEMENT_BYTES;
@@ -140,7 +146,7 @@ public final class ResponseReader {
         };
     }
 
-    /** Ends the answer with a message about the whole request. */
+    /** Ends the response with a message that applies to the entire request. */
     private void endWith(MessageKind kind, int place) throws WireException {
         if (place != Protocol.WHOLE_REQUEST) {
             throw WireException.malformed("A message of the kind " + kind + " names item " + place);

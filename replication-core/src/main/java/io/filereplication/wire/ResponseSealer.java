@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Writes the messages of the answer to one request, each with the next sequence number and a tag for its kind. Send the
- * messages in the order in which they were written.
+ * Encodes and authenticates the messages of one response, each with the next sequence number and a tag for its kind.
+ * Send the messages in the order in which they were written.
  *
  * <pre>
  * Every message:
@@ -47,7 +47,8 @@ import java.util.Map;
  *  48   tag                 32 bytes
  * </pre>
  *
- * <p>{@link HoldCodec} shows the answer to a request to hold files, {@link SnapshotCodec} the answer to a question for snapshots.
+ * <p>{@link HoldCodec} shows the response to a hold request, {@link SnapshotCodec} the response to a snapshot list
+ * request.
  *
  * <p>A tag covers all bytes of the message before it. Each kind of message has its own session key.
  *
@@ -77,14 +78,14 @@ public final class ResponseSealer {
         seal(target, MessageKind.ACKNOWLEDGEMENT, start);
     }
 
-    /** Writes that {@code item} is not sent, or not sent further. */
+    /** Writes the rejection of {@code item}, either instead of its bytes or in the middle of them. */
     public void refusal(ByteBuffer target, int item, RefusalCode code) {
         int start = begin(target, MessageKind.REFUSAL, item);
         target.putShort((short) code.number());
         seal(target, MessageKind.REFUSAL, start);
     }
 
-    /** Writes the refusal of the whole request. No other message may follow. */
+    /** Writes the rejection of the entire request. No other message may follow. */
     public void rejectAll(ByteBuffer target, RefusalCode code) {
         refusal(target, Protocol.WHOLE_REQUEST, code);
     }
@@ -101,20 +102,20 @@ public final class ResponseSealer {
         frameBytes += length;
     }
 
-    /** Writes that the next message takes longer. */
+    /** Writes a keep-alive, which tells the client that the next message is delayed. */
     public void waiting(ByteBuffer target) {
         int start = begin(target, MessageKind.WAIT, Protocol.WHOLE_REQUEST);
         seal(target, MessageKind.WAIT, start);
     }
 
-    /** Writes that the answer is complete. */
+    /** Writes the trailer, which marks the response as complete. */
     public void trailer(ByteBuffer target) {
         int start = begin(target, MessageKind.TRAILER, Protocol.WHOLE_REQUEST);
         target.putLong(frameBytes);
         seal(target, MessageKind.TRAILER, start);
     }
 
-    /** Creates the whole answer to a request to hold files. */
+    /** Creates the complete response to a hold request. */
     public ByteBuffer held(List<HoldAnswer> files) {
         ByteBuffer target = ByteBuffer.allocate(
                 Protocol.RESPONSE_HEADER_BYTES + files.size() * HoldCodec.RESPONSE_BYTES + Protocol.TAG_BYTES);
@@ -124,7 +125,7 @@ public final class ResponseSealer {
         return target.flip();
     }
 
-    /** Creates the whole answer to a question for snapshots, with at most {@link Protocol#MAX_OFFERS}. */
+    /** Creates the complete response to a snapshot list request, with at most {@link Protocol#MAX_OFFERS} offers. */
     public ByteBuffer offered(List<SnapshotOffer> snapshots) {
         if (snapshots.size() > Protocol.MAX_OFFERS) {
             throw new IllegalArgumentException(

@@ -25,7 +25,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A file of secrets that is checked for changes at most once a second. Thread-safe. While one thread checks, the others continue. */
+/**
+ * A file of secrets that is polled for changes at most once a second. Thread-safe. While one thread polls, the others
+ * continue with the current secrets.
+ */
 final class SecretsFile {
     private static final Logger LOG = LoggerFactory.getLogger(SecretsFile.class);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -43,7 +46,7 @@ final class SecretsFile {
     private final AtomicLong nextPollAt;
     /** The secrets and the file's attributes in one reference, so that readers never see a mixture of two versions. */
     private volatile Used used;
-    /** The last logged error about an unreadable change. Null once the file can be read. */
+    /** The last logged failure to reload the file. Null once the file can be read. */
     private volatile @Nullable Complaint complaint;
 
     private SecretsFile(Path path, String logPrefix, LongSupplier nanoTime, Used used) {
@@ -60,7 +63,7 @@ final class SecretsFile {
         return new SecretsFile(path, "", nanoTime, new Used(stat, read(path, stat)));
     }
 
-    /** Returns the same file for {@code node}, with its own checks. */
+    /** Returns an instance for {@code node} that polls the same file independently. */
     SecretsFile forNode(NodeId node) {
         return new SecretsFile(path, node + ": ", nanoTime, used);
     }
@@ -71,8 +74,8 @@ final class SecretsFile {
     }
 
     /**
-     * Reads the secrets again if the file has changed. An unreadable file is tried again each time, because its attributes may
-     * not change when the cause is gone. Never throws.
+     * Reloads the secrets if the file has changed. An unreadable file is retried on every poll, because its attributes
+     * may not change when the cause is gone. Never throws.
      */
     void readIfChanged() {
         long nanos = nanoTime.getAsLong();
@@ -174,7 +177,10 @@ final class SecretsFile {
         return List.copyOf(secrets);
     }
 
-    /** Removes the mark that some editors write first, except from a secret without an id, where it has always been a part. */
+    /**
+     * Removes the byte order mark that some editors write. A secret without an id keeps the mark, because the mark has
+     * always been part of such a secret.
+     */
     private static String withoutByteOrderMark(String text) {
         List<String> meaningful =
                 text.lines().map(String::strip).filter(SecretsFile::means).toList();

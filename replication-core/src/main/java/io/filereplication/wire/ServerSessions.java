@@ -17,11 +17,11 @@ import javax.crypto.spec.SecretKeySpec;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The sessions that peers opened with this node. They exist in memory only and end with the process.
+ * The table of sessions that peers have opened with this node. Sessions exist in memory only and end with the process.
  *
- * <p>A session is <i>proven</i> after the first valid request of a member. Unproven sessions are few and short-lived. They
- * never displace a proven session, nor an unproven one whose handshake may still be running. If there is no room, the client is
- * told so.
+ * <p>A session is <i>proven</i> after the first valid request of a member. Unproven sessions are few and short-lived.
+ * They never evict a proven session, nor an unproven one whose handshake may still be in progress. If the table is
+ * full, the hello response says so.
  *
  * <p>A hello without a valid tag stores nothing. A hello opens at most one session while it is remembered, so that a recorded
  * hello is useless to an attacker.
@@ -33,12 +33,12 @@ public final class ServerSessions {
     public static final int MAX_UNPROVEN = 256;
     /** Maximum number of unproven sessions for one claimed node name. */
     public static final int MAX_UNPROVEN_PER_NODE = 16;
-    /** Maximum number of proven sessions. A new session replaces the one that was idle longest. */
+    /** Maximum number of proven sessions. A new session evicts the one that was idle longest. */
     public static final int MAX_PROVEN = 1_024;
     /** Maximum number of proven sessions of one node. */
     public static final int MAX_PROVEN_PER_NODE = 8;
 
-    /** Time reserved for a handshake. During this time, no later session takes its place. */
+    /** Time reserved for a handshake. During this time, no later session evicts the session. */
     static final long UNDER_WAY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     static final long UNPROVEN_NANOS = TimeUnit.SECONDS.toNanos(30);
@@ -71,7 +71,10 @@ public final class ServerSessions {
         this.decoy = new ClusterSecret("decoy", nobodys);
     }
 
-    /** Returns true if the message begins with our magic number. This node must answer such a message, if only with the uniform refusal. */
+    /**
+     * Returns true if the message begins with our magic number. This node must handle such a message, if only with the
+     * uniform rejection.
+     */
     public static boolean isOurs(ByteBuffer message) {
         return message.remaining() >= Integer.BYTES && message.slice().getInt() == Protocol.MAGIC;
     }
@@ -85,9 +88,10 @@ public final class ServerSessions {
     }
 
     /**
-     * Answers a hello with a new session, or with the information that there is no common version or no room.
+     * Responds to a hello with a new session, or with the information that there is no common version or that the table
+     * is full.
      *
-     * @throws WireException if the sender must get the uniform refusal; nothing was stored
+     * @throws WireException if the sender must get the uniform rejection; nothing was stored
      */
     public HelloResult handleHello(ByteBuffer message) throws WireException {
         Hello hello = Hello.read(message);
@@ -130,7 +134,10 @@ public final class ServerSessions {
         return new HelloResult(ByteBuffer.wrap(response).asReadOnlyBuffer(), opensSession);
     }
 
-    /** Stores the session and returns it. For a repeated hello whose session is still unproven, returns that session. Returns null if there is no room. */
+    /**
+     * Stores the session and returns it. For a repeated hello whose session is still unproven, returns that session.
+     * Returns null if the table is full.
+     */
     private synchronized @Nullable ServerSession store(ServerSession session) throws WireException {
         expire();
         ServerSession before = unproven.values().stream()
@@ -151,7 +158,10 @@ public final class ServerSessions {
         return session;
     }
 
-    /** Removes the oldest unproven session if necessary and if its handshake time is over. Returns true if there is room. */
+    /**
+     * Evicts the oldest unproven session if a limit is reached and the time for its handshake has passed. Returns true
+     * if another session fits.
+     */
     private boolean evictForUnproven(NodeId client) {
         long ofClient = unproven.values().stream()
                 .filter(session -> session.client.equals(client))
@@ -173,10 +183,10 @@ public final class ServerSessions {
     /**
      * Verifies a request: its tag, its session, and that its counter was not used before. The items are read later.
      *
-     * <p>The session of a member becomes proven. The session of any other node stays unproven or becomes unproven again. It
-     * continues if the node becomes a member and soon expires otherwise.
+     * <p>The session of a member becomes proven. The session of any other node stays unproven or becomes unproven
+     * again. Such a session continues if the node becomes a member and soon expires otherwise.
      *
-     * @throws WireException if the sender must get the uniform refusal
+     * @throws WireException if the sender must get the uniform rejection
      */
     public ProvenRequest open(ByteBuffer message) throws WireException {
         ByteBuffer request = message.slice();
@@ -254,7 +264,10 @@ public final class ServerSessions {
         }
     }
 
-    /** If there is no room, removes the session that was idle longest: one of this client, or any if only the total is full. */
+    /**
+     * If a limit is reached, evicts the session that was idle longest: one of this client, or any if only the total
+     * limit is reached.
+     */
     private void evictForProven(NodeId client) {
         long ofClient =
                 proven.values().stream().filter(s -> s.client.equals(client)).count();
@@ -300,12 +313,12 @@ public final class ServerSessions {
     }
 
     /**
-     * The answer to a genuine hello.
+     * The result of handling an authentic hello.
      *
-     * @param response the whole message; read-only
-     * @param opensSession true if this call opened a session. Each hello opens at most one session. False for a repeated hello, and
-     *     if there is no room or no common version. An attacker can replay a recorded hello and get such an answer any number of
-     *     times.
+     * @param response the complete message; read-only
+     * @param opensSession true if this call opened a session. Each hello opens at most one session. False for a
+     *     repeated hello, and if the table is full or there is no common version. An attacker can replay a recorded
+     *     hello and get such a response any number of times.
      */
     public record HelloResult(ByteBuffer response, boolean opensSession) {}
 
@@ -348,13 +361,13 @@ public final class ServerSessions {
     }
 
     /**
-     * Remembers recent genuine hellos, so that a replayed hello opens no second session. Stores only the first eight bytes of each
-     * random nonce. If two hellos share them by chance, the second client retries with a new nonce.
+     * Remembers recent authentic hellos, so that a replayed hello opens no second session. Stores only the first eight
+     * bytes of each random nonce. If two hellos share them by chance, the second client retries with a new nonce.
      *
      * <p>Not thread-safe.
      */
     static final class HeardHellos {
-        /** More than a peer sends in a month. Above this number, the oldest are forgotten. */
+        /** More hellos than a peer sends in a month. Above this number, the oldest are evicted. */
         static final int MAX_REMEMBERED = 16_384;
 
         private final Set<Long> nonces = new LinkedHashSet<>();

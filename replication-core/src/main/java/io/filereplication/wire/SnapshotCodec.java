@@ -9,10 +9,10 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Encodes and decodes the request for snapshots and its response.
+ * Encodes and decodes the snapshot list request and its response.
  *
  * <pre>
- * The request has the header of a request for bytes, with kind 12 and 0 files. Then:
+ * The request has the header of a range request, with kind 12 and 0 files. Then:
  *   0        needed                  1 byte: 1 if the client needs a snapshot, otherwise 0
  *   1        term                    8 bytes, of the needed snapshot; 0 if there is none
  *   9        index                   8 bytes, likewise
@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  */
 final class SnapshotCodec {
-    /** Bytes of the response's header and the number of offers. They tell the length of the response. */
+    /** Length of the response's header and the number of offers. These bytes determine the length of the response. */
     static final int RESPONSE_START_BYTES = Protocol.RESPONSE_HEADER_BYTES + 1;
 
     private static final int REQUEST_BYTES = 1 + 8 + 8;

@@ -3,7 +3,8 @@ package io.filereplication.wire;
 import java.nio.ByteBuffer;
 
 /**
- * The uniform refusal, sent to everybody who has not proven the secret. It always has the same eight bytes and reveals nothing.
+ * The uniform rejection: the response to every unauthenticated sender. It always has the same eight bytes and reveals
+ * nothing.
  *
  * <pre>
  *   0   magic "FREP"        4 bytes
@@ -26,7 +27,7 @@ public final class Unproven {
         return ByteBuffer.wrap(MESSAGE).asReadOnlyBuffer();
     }
 
-    /** Returns true if the remaining bytes of {@code message} are the uniform refusal. Anybody can send it. */
+    /** Returns true if the remaining bytes of {@code message} are the uniform rejection. Anybody can send it. */
     public static boolean is(ByteBuffer message) {
         return ByteBuffer.wrap(MESSAGE).equals(message);
     }

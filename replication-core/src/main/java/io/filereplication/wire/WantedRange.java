@@ -12,7 +12,7 @@ import java.util.Objects;
  * @param sha256 digest of the whole file
  * @param sizeBytes size of the whole file
  * @param offset first byte, a multiple of the chunk size
- * @param length number of bytes; 0 only asks if the peer has the file
+ * @param length number of bytes; 0 only checks that the peer has the file
  * @param badCopy reports that the peer sent bytes of this content that did not match. The peer verifies its copy and sends
  *     nothing. Offset and length are 0.
  */

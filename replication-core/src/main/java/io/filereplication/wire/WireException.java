@@ -1,6 +1,9 @@
 package io.filereplication.wire;
 
-/** A message is not acceptable. The kind says why. The exception's text never contains bytes of the peer. */
+/**
+ * A message was rejected, or reports that there is no session. The kind says why. The exception's text never contains
+ * bytes from the peer.
+ */
 public final class WireException extends Exception {
     private static final long serialVersionUID = 1L;
 
@@ -10,11 +13,14 @@ public final class WireException extends Exception {
         MALFORMED,
         /** A message has a wrong tag, session, counter or sequence number. Close the connection. */
         FORGED,
-        /** The peer sent the uniform refusal: it does not know the session, or did not accept our proof. Open a new session. */
+        /**
+         * The peer sent the uniform rejection: it does not know the session, or did not accept our proof. Open a new
+         * session.
+         */
         SESSION_REJECTED,
         /** The two builds have no common protocol version. Upgrade one of them. */
         NO_COMMON_VERSION,
-        /** The peer proved itself but has no room for another session now. Retry soon. */
+        /** The peer is authenticated but cannot accept another session now. Retry soon. */
         TOO_MANY_SESSIONS
     }
 

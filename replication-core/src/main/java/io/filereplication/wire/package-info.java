@@ -1,5 +1,8 @@
 /**
- * The wire protocol without I/O: encodes and decodes messages, authenticates sessions, and detects replays.
+ * The wire protocol without I/O: encodes and decodes messages, authenticates sessions, and detects replays. A session
+ * has three kinds of requests: a range request fetches bytes of files, a hold request replicates files before their
+ * commit, and a snapshot list request lists the snapshots that a member can send. Released names and the protocol's
+ * specification call a response an <i>answer</i> and a rejection a <i>refusal</i>.
  *
  * <p><b>Place in the flow:</b> below {@code fetch} and {@code serve}, which do the I/O. A client uses
  * {@link io.filereplication.wire.ClientHandshake}, {@link io.filereplication.wire.ClientSession} and
