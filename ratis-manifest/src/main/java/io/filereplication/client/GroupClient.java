@@ -40,9 +40,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Sends requests to the current members of the group: log entries to the leader, queries to a given member.
  *
- * <p>Creates a new {@link RaftClient} when members or their addresses have changed, and after a failure that leaves the
- * client unusable. Ratis 3.3.0 remembers the last leader of a group for a minute, for all clients of a process. So a
- * client that replaces a failed one starts with another member.
+ * <p>Creates a new {@link RaftClient} when members or their addresses have changed, and after a failure that leaves the client unusable.
+ * Ratis 3.3.0 remembers the last leader of a group for a minute, for all clients of a process. So a client that replaces a failed one
+ * starts with another member.
  *
  * <p>Thread-safe. Holds no lock while a client is created, used or closed.
  */
@@ -207,8 +207,8 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     }
 
     /**
-     * Returns the client for the current members. If two threads create a client at the same time, one client is
-     * closed, but never the one with the newer members.
+     * Returns the client for the current members. If two threads create a client at the same time, one client is closed, but never the one
+     * with the newer members.
      */
     private RaftClient client() throws IOException {
         while (true) {

@@ -47,8 +47,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server or thread, opens
- * no port, and writes no file except those of a {@link #view}.
+ * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server or thread, opens no port, and writes
+ * no file except those of a {@link #view}.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -56,14 +56,12 @@ import org.jspecify.annotations.Nullable;
  * assertEquals(1, files.list("sales/", null, 100).size());
  * }</pre>
  *
- * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest
- * is simpler:
+ * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest is simpler:
  *
  * <ul>
- *   <li>It behaves like one node that is never behind and never fails. No {@link
- *       io.filereplication.OutcomeUnknownException}, {@link io.filereplication.TooFewCopiesException} or {@link
- *       io.filereplication.FileNotLocalException} occurs, and any requested number of copies exists immediately. To
- *       test your handling of these, override a method.
+ *   <li>It behaves like one node that is never behind and never fails. No {@link io.filereplication.OutcomeUnknownException}, {@link
+ *       io.filereplication.TooFewCopiesException} or {@link io.filereplication.FileNotLocalException} occurs, and any requested number of
+ *       copies exists immediately. To test your handling of these, override a method.
  *   <li>There is no storage root, so {@link #registerAsync} finds no file.
  *   <li>Asynchronous calls are complete when they return, and their callbacks run on the calling thread.
  *   <li>Deleted files can be restored as long as this object lives.

@@ -277,8 +277,8 @@ final class LocalFileChange implements FileChange {
     }
 
     /**
-     * Replicates the bytes to the write quorum, which includes this node, and then submits the change. The other voters
-     * fetch the bytes while this node fsyncs them.
+     * Replicates the bytes to the write quorum, which includes this node, and then submits the change. The other voters fetch the bytes
+     * while this node fsyncs them.
      */
     private void propose(Change change, CompletableFuture<List<FileEntry>> done) {
         // Content that is registered already needs holders too: it may have fewer copies than this change requires.

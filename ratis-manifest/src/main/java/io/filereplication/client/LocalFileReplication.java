@@ -225,8 +225,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     }
 
     /**
-     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect.
-     * Every change of the voters begins with this call. Blocks.
+     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect. Every change of the
+     * voters begins with this call. Blocks.
      *
      * @return a log index that this node has applied and that includes the end of the round
      */

@@ -52,8 +52,8 @@ public record LocalNode(
     }
 
     /**
-     * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the
-     * plugin's own workers. If the application completes the returned future, {@code ours} is cancelled.
+     * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the plugin's own workers. If
+     * the application completes the returned future, {@code ours} is cancelled.
      */
     <T> CompletableFuture<T> handOver(CompletableFuture<T> ours) {
         CompletableFuture<T> theirs = new CompletableFuture<>();

@@ -12,8 +12,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is
- * closed. The order in which this node publishes files therefore does not matter.
+ * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is closed. The order in
+ * which this node publishes files therefore does not matter.
  *
  * <p>Used by one thread. No method waits for a peer: the caller polls.
  */

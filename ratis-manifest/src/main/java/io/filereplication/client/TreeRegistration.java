@@ -17,8 +17,8 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but
- * each file succeeds or fails independently. Thread-safe.
+ * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file succeeds or
+ * fails independently. Thread-safe.
  */
 final class TreeRegistration {
     /** Maximum number of files in a batch. */

@@ -39,13 +39,11 @@ import org.slf4j.LoggerFactory;
 /**
  * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
- * <p>One log entry is in flight at a time. Changes that are submitted meanwhile share the next entry. The writer sends
- * the same bytes again until this node's own manifest shows the result. A caller that has a response therefore reads
- * its own write on this node.
+ * <p>One log entry is in flight at a time. Changes that are submitted meanwhile share the next entry. The writer sends the same bytes again
+ * until this node's own manifest shows the result. A caller that has a response therefore reads its own write on this node.
  *
- * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers.
- * {@link #submit} blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class
- * the queue.
+ * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers. {@link #submit}
+ * blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class the queue.
  */
 @SuppressWarnings("ReferenceEquality") // Compares log entries by identity.
 public final class Writer implements AutoCloseable {
@@ -131,9 +129,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows
-     * everything that was committed before this process began. Log entries of earlier processes of this node can no
-     * longer take effect.
+     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows everything that was
+     * committed before this process began. Log entries of earlier processes of this node can no longer take effect.
      */
     public CompletableFuture<Void> opened() {
         return opened;
@@ -178,8 +175,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when this node has applied everything that was committed before this call. As a read barrier, the
-     * writer sends an entry after the call and waits until it is applied here.
+     * Completes when this node has applied everything that was committed before this call. As a read barrier, the writer sends an entry
+     * after the call and waits until it is applied here.
      */
     public CompletableFuture<Void> awaitCurrent() {
         return add(new Call(null, null, 0, 0)).response().thenApply(done -> null);
@@ -208,16 +205,15 @@ public final class Writer implements AutoCloseable {
         }
 
         /**
-         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no
-         * effect, and with {@link OutcomeUnknownException} if the outcome is not known yet.
+         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no effect, and with
+         * {@link OutcomeUnknownException} if the outcome is not known yet.
          */
         public CompletableFuture<ChangeResult> response() {
             return response;
         }
 
         /**
-         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this
-         * process ends first.
+         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this process ends first.
          */
         public CompletableFuture<ChangeResult> decided() {
             return decided;
@@ -344,10 +340,7 @@ public final class Writer implements AutoCloseable {
                         ChangeRefusedException.Reason.CLOSED, "Node " + self + " is closed", Map.of());
     }
 
-    /**
-     * Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock
-     * held.
-     */
+    /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock held. */
     private void wake() {
         notifyAll();
         ByteString entry = session.toSend();
@@ -497,9 +490,9 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of
-     * the session, unless it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no
-     * effect, and its changes are requeued for the next session.
+     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of the session, unless
+     * it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no effect, and its changes are requeued for
+     * the next session.
      */
     private void lost() {
         if (manifest.statistics().firstAppliedIndexAfterLoad() >= 0) {
@@ -665,8 +658,7 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does
-     * not wait for the log.
+     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does not wait for the log.
      */
     @Override
     public void close() {

@@ -10,12 +10,12 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The client side of the exactly-once session protocol: decides which entry to send, and reads its result from the
- * manifest. No threads, no I/O, no clock. Not thread-safe.
+ * The client side of the exactly-once session protocol: decides which entry to send, and reads its result from the manifest. No threads, no
+ * I/O, no clock. Not thread-safe.
  *
- * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and
- * repeats the same bytes until the manifest shows the entry's sequence number. If another process owns the session,
- * this process was replaced and writes nothing more.
+ * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and repeats the same bytes
+ * until the manifest shows the entry's sequence number. If another process owns the session, this process was replaced and writes nothing
+ * more.
  */
 final class WriterSession {
     /** The change of the session since the last {@link #reload}. */
@@ -26,8 +26,8 @@ final class WriterSession {
         /** The entry in flight was applied. {@link #outcomes()} has the result. */
         DECIDED,
         /**
-         * The manifest evicted the session in favour of other nodes' sessions. The session alone cannot tell if the
-         * entry in flight was applied before. A new session opens, or is open already.
+         * The manifest evicted the session in favour of other nodes' sessions. The session alone cannot tell if the entry in flight was
+         * applied before. A new session opens, or is open already.
          */
         LOST,
         /** A newer process of this node owns the session. */

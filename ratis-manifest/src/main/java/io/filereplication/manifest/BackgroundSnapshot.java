@@ -23,8 +23,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. Backs off exponentially
- * after failures.
+ * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. Backs off exponentially after failures.
  *
  * <p>The apply thread calls all methods, except {@link #abandon} and {@link #close}.
  */

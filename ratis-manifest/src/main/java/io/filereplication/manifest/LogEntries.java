@@ -20,8 +20,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link
- * #isEntry}. The other methods are internal, not for applications.
+ * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}. The other
+ * methods are internal, not for applications.
  *
  * <p>Old and new builds write into the same log. So each entry has the lowest format that can carry its content:
  *
@@ -242,9 +242,7 @@ public final class LogEntries {
         return unknown((Message) expected) || unknown(expected.getVersion());
     }
 
-    /**
-     * Returns true if {@code message} itself has a field that this build does not know. Does not check nested messages.
-     */
+    /** Returns true if {@code message} itself has a field that this build does not know. Does not check nested messages. */
     static boolean unknown(Message message) {
         return !message.getUnknownFields().asMap().isEmpty();
     }

@@ -7,9 +7,8 @@ import org.apache.ratis.server.raftlog.RaftLogIOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds the history to which a Raft log belongs. Internal: not for applications. A manifest knows its history only
- * after it has applied the first entries. During startup, and until a leader has committed them, the history must be
- * read from the log.
+ * Finds the history to which a Raft log belongs. Internal: not for applications. A manifest knows its history only after it has applied the
+ * first entries. During startup, and until a leader has committed them, the history must be read from the log.
  */
 public final class LogHistory {
     /** A history begins with the first session, so entries after these do not matter. Bounds the reads of a long log without sessions. */

@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
 /**
  * The map from path to file entry of one group. The map is in memory, and its content depends only on the group's log.
  *
- * <p>Most applications use {@link ManifestStateMachine}. An application with its own state machine can embed a
- * manifest. That state machine must
+ * <p>Most applications use {@link ManifestStateMachine}. An application with its own state machine can embed a manifest. That state machine
+ * must
  *
  * <ul>
  *   <li>pass every log entry that was made by {@link LogEntries} to {@link #apply},
@@ -41,12 +41,11 @@ import org.slf4j.LoggerFactory;
  *   <li>write {@link #writeSnapshot} into its own snapshot, and call {@link #loadSnapshot} when it restores one.
  * </ul>
  *
- * <p><b>Threads:</b> {@link #apply}, {@link #advanceTo}, {@link #beginSnapshot} and {@link #loadSnapshot} are called by
- * one thread at a time, in log order. Any thread may call the other methods at any time. Readers take no lock and never
- * wait for apply. While a change is being applied, a reader may see part of it.
+ * <p><b>Threads:</b> {@link #apply}, {@link #advanceTo}, {@link #beginSnapshot} and {@link #loadSnapshot} are called by one thread at a
+ * time, in log order. Any thread may call the other methods at any time. Readers take no lock and never wait for apply. While a change is
+ * being applied, a reader may see part of it.
  *
- * <p><b>Errors:</b> apply never throws, whatever an entry contains. <b>Durability:</b> none; the log and the snapshots
- * are durable.
+ * <p><b>Errors:</b> apply never throws, whatever an entry contains. <b>Durability:</b> none; the log and the snapshots are durable.
  */
 public final class Manifest implements ManifestView {
     private static final Logger LOG = LoggerFactory.getLogger(Manifest.class);
@@ -126,9 +125,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Applies the log entry at {@code index}, and notifies the listeners of its changes. An entry at or before {@link
-     * #appliedIndex()} changes nothing. If this build does not understand the entry, the manifest stops before it and
-     * applies nothing more.
+     * Applies the log entry at {@code index}, and notifies the listeners of its changes. An entry at or before {@link #appliedIndex()}
+     * changes nothing. If this build does not understand the entry, the manifest stops before it and applies nothing more.
      */
     public ApplyOutcome apply(long index, ByteString bytes) {
         StoppedBefore before = stopped;
@@ -269,9 +267,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns the reason to reject an entry that can never have an effect, or null. The leader's state machine calls
-     * this before the entry is appended to the log. An entry may use a format as soon as the entry that enables this
-     * format was accepted, because another node can apply that entry before the leader does.
+     * Returns the reason to reject an entry that can never have an effect, or null. The leader's state machine calls this before the entry
+     * is appended to the log. An entry may use a format as soon as the entry that enables this format was accepted, because another node
+     * can apply that entry before the leader does.
      */
     public @Nullable String refusal(ByteString bytes) {
         LogEntryProto entry = LogEntries.parse(bytes);
@@ -297,8 +295,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Begins a snapshot of the current manifest. Another thread can write it while this manifest applies further
-     * entries. Does not copy entries. Close the snapshot before you begin the next one.
+     * Begins a snapshot of the current manifest. Another thread can write it while this manifest applies further entries. Does not copy
+     * entries. Close the snapshot before you begin the next one.
      */
     public ManifestSnapshot beginSnapshot() {
         ManifestState target = state;
@@ -458,8 +456,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns a lower bound of the paths with the prefix, or null to begin with the first entry. The prefix itself may
-     * not be a valid path: "a/" and "a/." are not, "a/.b" is.
+     * Returns a lower bound of the paths with the prefix, or null to begin with the first entry. The prefix itself may not be a valid path:
+     * "a/" and "a/." are not, "a/.b" is.
      */
     private static @Nullable FilePath lowestWith(String prefix) {
         FilePath whole = pathOrNull(prefix);

@@ -39,24 +39,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Applications do not create
- * it, but get it from {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state
- * machine for each group, through its {@code StateMachine.Registry}. State machines share nothing.
+ * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Applications do not create it, but get it from
+ * {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state machine for each group, through its {@code
+ * StateMachine.Registry}. State machines share nothing.
  *
- * <p><b>Threads:</b> entries, snapshots and reloads come on the group's updater thread. Proposals, {@link #pause} and
- * configurations come on threads of the server, sometimes under its locks. Queries from members arrive on any thread.
- * Only {@link #initialize}, {@link #reinitialize} and {@link #pause} wait for a disk.
+ * <p><b>Threads:</b> entries, snapshots and reloads come on the group's updater thread. Proposals, {@link #pause} and configurations come
+ * on threads of the server, sometimes under its locks. Queries from members arrive on any thread. Only {@link #initialize}, {@link
+ * #reinitialize} and {@link #pause} wait for a disk.
  *
- * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after
- * every restart. A rejected change is an outcome in the manifest, and its reply succeeds. If this build does not
- * understand an entry, the manifest stops before it. That entry and all later ones fail for their proposers, and no
- * later snapshot is taken. The server keeps serving files until it is upgraded.
+ * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after every restart. A
+ * rejected change is an outcome in the manifest, and its reply succeeds. If this build does not understand an entry, the manifest stops
+ * before it. That entry and all later ones fail for their proposers, and no later snapshot is taken. The server keeps serving files until
+ * it is upgraded.
  *
  * <p><b>This class relies on the behaviour of Ratis 3.3.0:</b>
  *
  * <ul>
- *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole
- *       state machine directory, and this object stays in use.
+ *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole state machine
+ *       directory, and this object stays in use.
  *   <li>{@code pause} must change the life cycle to PAUSED, and {@code reinitialize} back to RUNNING.
  *   <li>The base class's {@code queryStale} never completes for an index that is not applied yet.
  * </ul>
@@ -79,10 +79,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private final AtomicLong installedIndex = new AtomicLong(-1);
     /** Ratis calls {@link #takeSnapshot} when this many entries were applied since {@link #reportedIndex}. */
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
-    /**
-     * The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this
-     * server.
-     */
+    /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
 
     private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
@@ -115,16 +112,16 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Sets the handler for requests from other members, which arrive as stale reads. The handler runs on Ratis's
-     * threads, so it must not block. It returns empty for an invalid request.
+     * Sets the handler for requests from other members, which arrive as stale reads. The handler runs on Ratis's threads, so it must not
+     * block. It returns empty for an invalid request.
      */
     public void answerMembers(Function<ByteString, Optional<ByteString>> handler) {
         memberHandler = handler;
     }
 
     /**
-     * Lets the snapshot that is loaded at startup reuse the journal's objects for equal entries. Otherwise each entry
-     * would be in the heap twice.
+     * Lets the snapshot that is loaded at startup reuse the journal's objects for equal entries. Otherwise each entry would be in the heap
+     * twice.
      */
     public void shareWith(Iterable<FileEntry> inOrderOfPaths) {
         manifest.shareWith(inOrderOfPaths);
@@ -302,10 +299,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
     }
 
-    /**
-     * Writes twice as many snapshots as Ratis triggers, so that there are always two when Ratis gets the index of the
-     * older one.
-     */
+    /** Writes twice as many snapshots as Ratis triggers, so that there are always two when Ratis gets the index of the older one. */
     private void applied(long term, long index) {
         updateLastAppliedTermIndex(term, index);
         if (getLifeCycleState() == LifeCycle.State.RUNNING && manifest.isSettled()) {
@@ -316,12 +310,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /**
      * Returns the index up to which Ratis purges the log, or -1.
      *
-     * <p>If the auto-trigger threshold caused the call, this is the index of the older of the two newest snapshots. If
-     * the newest one is damaged, the log still has all entries after the older one. Ratis calls again after the next
-     * entries until there is such an index.
+     * <p>If the auto-trigger threshold caused the call, this is the index of the older of the two newest snapshots. If the newest one is
+     * damaged, the log still has all entries after the older one. Ratis calls again after the next entries until there is such an index.
      *
-     * <p>If an operator requested the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator
-     * and does not call again; see {@link #requested}.
+     * <p>If an operator requested the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator and does not call
+     * again; see {@link #requested}.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -343,8 +336,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry,
-     * waits at most {@link #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot.
+     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry, waits at most {@link
+     * #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot.
      */
     private long requested(TermIndex applied) throws IOException {
         snapshots.begin(manifest, applied.getTerm());

@@ -10,12 +10,10 @@ import java.util.concurrent.ConcurrentSkipListMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A consistent view of the manifest at one log index, readable while later entries are applied. Needs no copy and no
- * lock.
+ * A consistent view of the manifest at one log index, readable while later entries are applied. Needs no copy and no lock.
  *
- * <p>Every write after the cut gives an entry a later {@code lsn}, so the reader recognizes unchanged entries. Before
- * the apply thread changes a path, it saves the old entry in {@link #preImages}. If the reader finds a changed or
- * missing entry, it uses the saved one.
+ * <p>Every write after the cut gives an entry a later {@code lsn}, so the reader recognizes unchanged entries. Before the apply thread
+ * changes a path, it saves the old entry in {@link #preImages}. If the reader finds a changed or missing entry, it uses the saved one.
  */
 final class SnapshotCut {
     private final ConcurrentNavigableMap<FilePath, FileEntry> entries;
@@ -84,8 +82,9 @@ final class SnapshotCut {
         for (FileEntry entry : entries.values()) {
             FilePath path = entry.path();
             // An entry that was removed before the iterator reached it is among the saved ones, in the gap that it
-            // left. There are as many gaps as entries, and each search creates garbage. So this searches only if the
-            // gap may contain a saved entry.
+            // left. There are as many
+            // gaps as entries, and each search creates garbage. So this searches only if the gap may contain a saved
+            // entry.
             long now = saves;
             if (now != seen || (nextGone != null && nextGone.compareTo(path) < 0)) {
                 visitGone(last, path, visitor);

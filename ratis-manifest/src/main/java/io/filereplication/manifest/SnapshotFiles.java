@@ -36,9 +36,9 @@ import org.slf4j.LoggerFactory;
 /**
  * The snapshot files of one group: {@code snapshot.<term>_<index>} in Ratis's state machine directory.
  *
- * <p>No other files are stored there, because an installed snapshot replaces the whole directory. The directory's
- * content can therefore change at any time. {@link #refresh} reads the directory. All other methods use the cached
- * listing, because Ratis calls them often and under its locks.
+ * <p>No other files are stored there, because an installed snapshot replaces the whole directory. The directory's content can therefore
+ * change at any time. {@link #refresh} reads the directory. All other methods use the cached listing, because Ratis calls them often and
+ * under its locks.
  */
 final class SnapshotFiles implements StateMachineStorage {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotFiles.class);
@@ -102,8 +102,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Recovers snapshots from {@code sm.tmp<date>}. To install a snapshot, Ratis renames {@code sm} to this name, and
-     * then the received directory to {@code sm}. If the process was killed in between, the only snapshots are there.
+     * Recovers snapshots from {@code sm.tmp<date>}. To install a snapshot, Ratis renames {@code sm} to this name, and then the received
+     * directory to {@code sm}. If the process was killed in between, the only snapshots are there.
      */
     private void takeBack() throws IOException {
         for (Path replaced : replacedDirectories()) {
@@ -128,8 +128,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Deletes the leftovers of interrupted installations, which Ratis never cleans up. Call this when the manifest is
-     * loaded, so that no file is the only copy.
+     * Deletes the leftovers of interrupted installations, which Ratis never cleans up. Call this when the manifest is loaded, so that no
+     * file is the only copy.
      */
     void deleteInterruptedInstalls() throws IOException {
         List<Path> left = new ArrayList<>(replacedDirectories());
@@ -264,10 +264,7 @@ final class SnapshotFiles implements StateMachineStorage {
         refresh();
     }
 
-    /**
-     * Checks that the disk has free space for a snapshot that is a quarter larger than the newest one, plus a reserve
-     * for the Raft log.
-     */
+    /** Checks that the disk has free space for a snapshot that is a quarter larger than the newest one, plus a reserve for the Raft log. */
     private void checkFreeSpace() throws IOException {
         SingleFileSnapshotInfo newest = getLatestSnapshot();
         long size = newest == null ? 0 : Files.size(newest.getFile().getPath());
@@ -281,8 +278,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Ratis calls this on the apply thread after each {@code takeSnapshot}, even if there is no new one. So this method
-     * only acts if the directory was read again since the last cleanup, and deletes files on another thread.
+     * Ratis calls this on the apply thread after each {@code takeSnapshot}, even if there is no new one. So this method only acts if the
+     * directory was read again since the last cleanup, and deletes files on another thread.
      */
     @Override
     public void cleanupOldSnapshots(SnapshotRetentionPolicy policy) {

@@ -15,8 +15,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Selects the snapshot from which a node starts: the newest undamaged one, if the log still has all later entries.
  *
- * <p>Damaged snapshots are renamed. If the log does not reach back to the previous snapshot, the start fails with
- * instructions for the operator. Otherwise it would silently miss the purged entries.
+ * <p>Damaged snapshots are renamed. If the log does not reach back to the previous snapshot, the start fails with instructions for the
+ * operator. Otherwise it would silently miss the purged entries.
  */
 final class SnapshotLoader {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotLoader.class);

@@ -4,9 +4,8 @@ import io.filereplication.NodeId;
 import java.util.Set;
 
 /**
- * Receives the events of a {@link ManifestStateMachine} that are not entries of the manifest. Internal: not for
- * applications. Ratis's threads call these methods, sometimes under locks, so an implementation must return at once.
- * Exceptions are logged and ignored.
+ * Receives the events of a {@link ManifestStateMachine} that are not entries of the manifest. Internal: not for applications. Ratis's
+ * threads call these methods, sometimes under locks, so an implementation must return at once. Exceptions are logged and ignored.
  */
 public interface StateMachineObserver {
     /** Ignores all events. */

@@ -9,23 +9,20 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real
- * implementation. The tests have a fake that loses everything that was not fsynced.
+ * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real implementation. The tests have a
+ * fake that loses everything that was not fsynced.
  *
- * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic
- * link at the end of a name is never followed.
+ * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic link at the end of a
+ * name is never followed.
  *
- * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make
- * a name (a directory entry) durable, sync its directory.
+ * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make a name (a directory
+ * entry) durable, sync its directory.
  *
  * <p><b>Threads:</b> thread-safe. Every method does I/O. An interrupt aborts only reads and writes, with {@link
  * StorageException.Kind#INTERRUPTED}.
  */
 public interface Disk extends AutoCloseable {
-    /**
-     * Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if
-     * there is none.
-     */
+    /** Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if there is none. */
     @Nullable
     Seen stat(String name) throws StorageException;
 
@@ -34,19 +31,16 @@ public interface Disk extends AutoCloseable {
         return stat(name) == null;
     }
 
-    /**
-     * Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link.
-     */
+    /** Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link. */
     default boolean mayBeFile(String name) throws StorageException {
         return !isFree(name);
     }
 
     /**
-     * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of
-     * several files can be checked before it begins.
+     * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of several files can be
+     * checked before it begins.
      *
-     * @param writable the directories that have passed this check for the same change; the call adds the directory of
-     *     {@code name}
+     * @param writable the directories that have passed this check for the same change; the call adds the directory of {@code name}
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if only an operator can make this possible
      */
     default void requireChangeable(String name, Set<String> writable) throws StorageException {}
@@ -58,8 +52,8 @@ public interface Disk extends AutoCloseable {
     List<String> list(String directory) throws StorageException;
 
     /**
-     * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is
-     * later renamed or replaced.
+     * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is later renamed or
+     * replaced.
      */
     @Nullable
     Reader read(String name) throws StorageException;
@@ -70,8 +64,8 @@ public interface Disk extends AutoCloseable {
     /**
      * Creates the hard link {@code other}, which must not exist, to the file {@code name}.
      *
-     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the
-     *     file system has no hard links
+     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the file system has no
+     *     hard links
      */
     void link(String name, String other) throws StorageException;
 
@@ -106,14 +100,14 @@ public interface Disk extends AutoCloseable {
     /**
      * Makes the bytes of a file, or the names in a directory, durable. An interrupt does not abort the call.
      *
-     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk:
-     * reads still return all bytes, and a second sync would wrongly succeed.
+     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk: reads still return
+     * all bytes, and a second sync would wrongly succeed.
      */
     void sync(String name) throws StorageException;
 
     /**
-     * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to
-     * the file system's journal, unless the file has grown.
+     * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to the file system's
+     * journal, unless the file has grown.
      */
     default void syncBytes(String name) throws StorageException {
         sync(name);
@@ -165,11 +159,10 @@ public interface Disk extends AutoCloseable {
         void write(ByteBuffer bytes, long position) throws StorageException;
 
         /**
-         * Like {@link #write} of each part at the end of the file. One write of a full chunk costs ext4 half as much as
-         * writes of its parts.
+         * Like {@link #write} of each part at the end of the file. One write of a full chunk costs ext4 half as much as writes of its
+         * parts.
          *
-         * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()}
-         * decreases.
+         * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()} decreases.
          */
         default void append(ByteBuffer... parts) throws StorageException {
             for (ByteBuffer part : parts) {

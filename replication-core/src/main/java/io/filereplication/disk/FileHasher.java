@@ -11,8 +11,8 @@ import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second
- * modification in that tick would leave the modification time unchanged.
+ * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second modification in that tick
+ * would leave the modification time unchanged.
  */
 public final class FileHasher {
     /** Resolution of modification times. Two changes within this time may get the same timestamp. */

@@ -40,8 +40,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * The {@link Disk} implementation for a directory on a Unix file system.
  *
- * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting
- * missing files or writing to the wrong disk.
+ * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting missing files or writing
+ * to the wrong disk.
  */
 public final class LocalDisk implements Disk {
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
@@ -145,9 +145,8 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the
-     * attributes, it throws no exception then, which would take five times as long. Unlike {@link Files#exists}, it
-     * sees a dangling symbolic link.
+     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the attributes, it throws
+     * no exception then, which would take five times as long. Unlike {@link Files#exists}, it sees a dangling symbolic link.
      */
     @Override
     public boolean isFree(String name) {
@@ -391,8 +390,8 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free
-     * space is checked too.
+     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free space is checked
+     * too.
      */
     private static boolean isFull(Path target, IOException failure) {
         String reason = reason(failure);
@@ -643,10 +642,7 @@ public final class LocalDisk implements Disk {
             }
         }
 
-        /**
-         * Waits until all appended chunks are written. If a write has failed, resets the length to the offset of that
-         * write.
-         */
+        /** Waits until all appended chunks are written. If a write has failed, resets the length to the offset of that write. */
         private void endDirect() throws StorageException {
             DirectAppends ending = direct;
             direct = null;

@@ -27,8 +27,8 @@ public final class Names {
     private static final Pattern IN_DIGESTS = Pattern.compile("[0-9a-f]{64}");
 
     /**
-     * Cache of recent names, because each step between the queue and the switch computes the same name. Needs no lock:
-     * the elements are immutable, and an evicted one is recomputed.
+     * Cache of recent names, because each step between the queue and the switch computes the same name. Needs no lock: the elements are
+     * immutable, and an evicted one is recomputed.
      */
     private static final @Nullable Named[] RECENT = new Named[4_096];
 
@@ -58,8 +58,8 @@ public final class Names {
     }
 
     /**
-     * Returns true if {@code name} matches the names that the store creates in {@code directory}. The store ignores
-     * other files, such as copies that an operator made.
+     * Returns true if {@code name} matches the names that the store creates in {@code directory}. The store ignores other files, such as
+     * copies that an operator made.
      */
     public static boolean isOwn(String directory, String name) {
         Pattern own = switch (directory) {

@@ -14,8 +14,8 @@ public interface PartialFile extends AutoCloseable {
     FileEntry entry();
 
     /**
-     * The digests if the complete file is already here, for example because it was put on this node. No other call is
-     * needed then. Otherwise null.
+     * The digests if the complete file is already here, for example because it was put on this node. No other call is needed then.
+     * Otherwise null.
      */
     @Nullable
     PrefixDigests digests();
@@ -24,9 +24,8 @@ public interface PartialFile extends AutoCloseable {
     long length();
 
     /**
-     * Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end. Bytes
-     * that an earlier attempt left must be read before the file is kept: if an fsync of them may have failed, the read
-     * rewrites them.
+     * Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end. Bytes that an earlier
+     * attempt left must be read before the file is kept: if an fsync of them may have failed, the read rewrites them.
      */
     int read(ByteBuffer target, long position) throws StorageException;
 

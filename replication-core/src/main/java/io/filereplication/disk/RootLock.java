@@ -12,11 +12,11 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An exclusive lock on a storage root. A file lock excludes other processes, and a static set of roots excludes other
- * users in this process.
+ * An exclusive lock on a storage root. A file lock excludes other processes, and a static set of roots excludes other users in this
+ * process.
  *
- * <p>The set is checked first. If a process closes any descriptor of a file, POSIX releases all its locks on that file.
- * A second attempt to open the lock file would therefore release the first lock.
+ * <p>The set is checked first. If a process closes any descriptor of a file, POSIX releases all its locks on that file. A second attempt to
+ * open the lock file would therefore release the first lock.
  */
 final class RootLock implements AutoCloseable {
     private static final Set<FileIdentity> LOCKED_HERE = ConcurrentHashMap.newKeySet();

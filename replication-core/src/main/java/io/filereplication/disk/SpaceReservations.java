@@ -4,8 +4,8 @@ import io.filereplication.StorageException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reserves disk space before a file is written, so that a minimum of free space remains. Reserved bytes count as used.
- * Thread-safe. The free space is queried outside the lock.
+ * Reserves disk space before a file is written, so that a minimum of free space remains. Reserved bytes count as used. Thread-safe. The
+ * free space is queried outside the lock.
  */
 public final class SpaceReservations {
     /** Upper bound of the space that must stay free, in bytes. */

@@ -15,8 +15,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so
- * a slow application delays only its own events. Thread-safe; adding an event never blocks.
+ * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so a slow application
+ * delays only its own events. Thread-safe; adding an event never blocks.
  */
 final class Announcements {
     private static final Logger LOG = LoggerFactory.getLogger(Announcements.class);
@@ -29,10 +29,7 @@ final class Announcements {
     private final LocalFiles files;
     private final NodeLog log;
     private final Queue<Event> waiting = new ArrayDeque<>();
-    /**
-     * Number of dropped events that were not yet reported to the application. While this is above 0, new events are
-     * dropped too.
-     */
+    /** Number of dropped events that were not yet reported to the application. While this is above 0, new events are dropped too. */
     private long missed;
 
     private boolean telling;
@@ -56,8 +53,8 @@ final class Announcements {
     }
 
     /**
-     * Adds no event if the path has a newer file by now. The event of the newer file may be queued already, and the
-     * last event must match the state of the path.
+     * Adds no event if the path has a newer file by now. The event of the newer file may be queued already, and the last event must match
+     * the state of the path.
      */
     void removed(FileEntry entry) {
         add(new Event("onRemoved", entry.version(), told -> told.onRemoved(entry)), entry);

@@ -21,19 +21,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reconciles the disk with the manifest, one page at a time. A scan passes superfluous files to {@link Removals} and
- * missing files to the {@link PullQueue}, with one {@link Search} for small files and one for large files. A scan keeps
- * a cursor, so it occupies no thread while the queue is full. Requests during a scan are coalesced into one more scan.
+ * Reconciles the disk with the manifest, one page at a time. A scan passes superfluous files to {@link Removals} and missing files to the
+ * {@link PullQueue}, with one {@link Search} for small files and one for large files. A scan keeps a cursor, so it occupies no thread while
+ * the queue is full. Requests during a scan are coalesced into one more scan.
  *
- * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files
- * until all new ones are here. There are three exceptions: this node has published nothing yet, too many paths differ,
- * or the change takes longer than {@link #CATCH_UP_CHANGE_TIMEOUT}.
+ * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files until all new ones are
+ * here. There are three exceptions: this node has published nothing yet, too many paths differ, or the change takes longer than {@link
+ * #CATCH_UP_CHANGE_TIMEOUT}.
  *
- * <p>A scan starts on request and periodically. It also starts soon after the queue was full, and some time after a
- * failed pull was dropped from memory.
+ * <p>A scan starts on request and periodically. It also starts soon after the queue was full, and some time after a failed pull was dropped
+ * from memory.
  *
- * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of
- * the queue. Code under the lock of this object therefore never calls the queue.
+ * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of the queue. Code under
+ * the lock of this object therefore never calls the queue.
  */
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
@@ -42,8 +42,8 @@ final class CatchUpScan {
     /** Maximum number of paths in one switch. A node that is further behind publishes files one by one. */
     static final int MAX_CHANGING = 65_536;
     /**
-     * After a start or an installed snapshot, a node keeps its old files in place for at most this long, and then
-     * publishes files one by one.
+     * After a start or an installed snapshot, a node keeps its old files in place for at most this long, and then publishes files one by
+     * one.
      */
     static final Duration CATCH_UP_CHANGE_TIMEOUT = Duration.ofMinutes(1);
     /** Loading a snapshot or applying a change takes only moments, so this pause does not grow. */
@@ -164,9 +164,8 @@ final class CatchUpScan {
     }
 
     /**
-     * Requests a scan, because some missing files did not fit into the queue. The scan starts after a short pause,
-     * which is at least as long as the last scan took. So a node that is always behind spends at most half of a thread
-     * on scans.
+     * Requests a scan, because some missing files did not fit into the queue. The scan starts after a short pause, which is at least as
+     * long as the last scan took. So a node that is always behind spends at most half of a thread on scans.
      */
     synchronized void requestSoon() {
         deferred = true;
@@ -182,10 +181,7 @@ final class CatchUpScan {
         soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
     }
 
-    /**
-     * Requests a scan after a pause, because a failed pull was dropped from memory or a scan was aborted. The pause
-     * grows each time.
-     */
+    /** Requests a scan after a pause, because a failed pull was dropped from memory or a scan was aborted. The pause grows each time. */
     synchronized void requestLater() {
         if (closed || repeat != null) {
             return;
@@ -275,8 +271,7 @@ final class CatchUpScan {
     }
 
     /**
-     * Returns true if the running scan must yield to the requested one. While no pull may start, only a new scan can
-     * find files to remove.
+     * Returns true if the running scan must yield to the requested one. While no pull may start, only a new scan can find files to remove.
      */
     private boolean shouldYield() {
         boolean stuck = isWaiting() && queue.isStopped();
@@ -480,8 +475,8 @@ final class CatchUpScan {
     }
 
     /**
-     * Reads the manifest in path order, and queues the missing small files or the missing large files. Each kind waits
-     * for queue capacity independently.
+     * Reads the manifest in path order, and queues the missing small files or the missing large files. Each kind waits for queue capacity
+     * independently.
      */
     private final class Search {
         private final boolean small;

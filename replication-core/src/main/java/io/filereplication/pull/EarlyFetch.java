@@ -24,12 +24,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves hold requests, the receiving side of a write quorum: fetches files before they are registered, and promises to
- * hold them until the current round of the manifest is over. The bytes of a put are therefore on several disks before
- * the commit.
+ * Serves hold requests, the receiving side of a write quorum: fetches files before they are registered, and promises to hold them until the
+ * current round of the manifest is over. The bytes of a put are therefore on several disks before the commit.
  *
- * <p>The bytes come from the member that is about to register the files. That member waits for the response while small
- * files are fetched. Larger files are fetched in the background, and the member polls by repeating its request.
+ * <p>The bytes come from the member that is about to register the files. That member waits for the response while small files are fetched.
+ * Larger files are fetched in the background, and the member polls by repeating its request.
  *
  * <p>Thread-safe.
  */

@@ -15,8 +15,7 @@ import java.util.concurrent.Executor;
 /**
  * Futures that complete when a file arrives on this node. A cancelled future is removed. Thread-safe.
  *
- * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other
- * waiters.
+ * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other waiters.
  */
 final class LocalWaiters {
     private record Waiter(Lsn atLeast, CompletableFuture<FileEntry> future) {}

@@ -30,25 +30,24 @@ import org.jspecify.annotations.Nullable;
  *   c arrives first:  a and b go and c appears, in one step. Then change 2 begins.
  * </pre>
  *
- * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the
- * same name, so {@code a} and {@code a/x} count as the same path. Changes that are connected by shared paths form a
- * group. A group remembers two states, however many changes it has:
+ * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the same name, so {@code a}
+ * and {@code a/x} count as the same path. Changes that are connected by shared paths form a group. A group remembers two states, however
+ * many changes it has:
  * <ul>
- *   <li>The <em>begun</em> state never changes. When its files are here, the paths switch to it in one step, even if
- *       the log has replaced some of them meanwhile. A path that is rewritten faster than its files arrive therefore
- *       does not starve. The remaining changes then become the begun state.
- *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the
- *       begun state, the paths switch to it directly.
+ *   <li>The <em>begun</em> state never changes. When its files are here, the paths switch to it in one step, even if the log has replaced
+ *       some of them meanwhile. A path that is rewritten faster than its files arrive therefore does not starve. The remaining changes then
+ *       become the begun state.
+ *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the begun state, the
+ *       paths switch to it directly.
  * </ul>
  *
- * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest
- * state. So each change waits only for finitely many steps: no begun state ever needs more files, and a group can only
- * be joined to finitely many older ones.
+ * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest state. So each change
+ * waits only for finitely many steps: no begun state ever needs more files, and a group can only be joined to finitely many older ones.
  *
  * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue.
  *
- * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference
- * between the manifest and the published files then counts as one change.
+ * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference between the
+ * manifest and the published files then counts as one change.
  *
  * <p>Thread-safe. All methods are short and work in memory, because the apply thread calls them.
  */
@@ -234,10 +233,7 @@ final class PendingChanges {
         return comparisons;
     }
 
-    /**
-     * Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that is not
-     * suspended.
-     */
+    /** Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that is not suspended. */
     private ChangeGroup join(Set<ChangeGroup> connected) {
         Comparator<ChangeGroup> byAge = Comparator.comparingLong(group -> group.opened);
         ChangeGroup oldest = Collections.min(connected, byAge);
@@ -273,8 +269,8 @@ final class PendingChanges {
     }
 
     /**
-     * Returns the next paths to change in one step, or null if no change has all its files here. Call {@link #finished}
-     * or {@link #failed} before the next call.
+     * Returns the next paths to change in one step, or null if no change has all its files here. Call {@link #finished} or {@link #failed}
+     * before the next call.
      */
     synchronized @Nullable State next() {
         for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
@@ -350,10 +346,7 @@ final class PendingChanges {
         }
     }
 
-    /**
-     * Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the
-     * obstacle.
-     */
+    /** Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the obstacle. */
     synchronized void retry() {
         suspended.forEach(this::overtake);
         toCheck.addAll(suspended);
@@ -413,9 +406,7 @@ final class PendingChanges {
         return group.newest;
     }
 
-    /**
-     * Like {@link #giveUp(FilePath)}, for the result of a comparison. Returns null if its paths have already changed.
-     */
+    /** Like {@link #giveUp(FilePath)}, for the result of a comparison. Returns null if its paths have already changed. */
     synchronized @Nullable State giveUp(State difference) {
         return difference == missed
                 ? giveUp(difference.paths.keySet().iterator().next())

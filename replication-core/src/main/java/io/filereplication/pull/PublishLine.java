@@ -10,8 +10,8 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * The FIFO queue of pulls that are ready to publish: their files are kept and wait for no other file. Thread-safe.
- * Calls no other part while it holds its lock.
+ * The FIFO queue of pulls that are ready to publish: their files are kept and wait for no other file. Thread-safe. Calls no other part
+ * while it holds its lock.
  */
 final class PublishLine {
     private static final int AT_A_TIME = 1_000;

@@ -15,8 +15,7 @@ import org.slf4j.LoggerFactory;
 /**
  * The pull of one version of a file, from the queue until the file is published.
  *
- * <p>One part of the puller owns the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull
- * in any state.
+ * <p>One part of the puller owns the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull in any state.
  */
 final class Pull {
     private static final Logger LOG = LoggerFactory.getLogger(Pull.class);
@@ -65,8 +64,8 @@ final class Pull {
         /** A view needs the file, which may no longer be registered. */
         VIEW,
         /**
-         * A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and counts as
-         * missing only if its hash is wrong.
+         * A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and counts as missing only if its
+         * hash is wrong.
          */
         DOUBT
     }
@@ -118,9 +117,8 @@ final class Pull {
     @Nullable
     NodeId startsAt;
     /**
-     * True if the file at the path has other content or could not be read, so that the next try fetches from the peers.
-     * The try after that checks the path again: the disk may have recovered, or an operator may have restored the only
-     * good copy.
+     * True if the file at the path has other content or could not be read, so that the next try fetches from the peers. The try after that
+     * checks the path again: the disk may have recovered, or an operator may have restored the only good copy.
      */
     boolean skipsPath;
     /** True if a peer sent some of the bytes. */

@@ -30,9 +30,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer
- * after another, and ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the
- * message.
+ * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer after another, and
+ * ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
  *
  * <p>Used by one thread. Blocks on the disk and the network.
  */
@@ -92,9 +91,7 @@ final class PullAttempt {
     private @Nullable Verdict verdict;
     private String reason = "not begun";
 
-    /**
-     * {@code candidates} are in order of preference. Peers that sent bad bytes of this version are moved to the end.
-     */
+    /** {@code candidates} are in order of preference. Peers that sent bad bytes of this version are moved to the end. */
     PullAttempt(Context context, Pull pull, List<NodeId> candidates) {
         this.context = context;
         this.pull = pull;
@@ -130,10 +127,7 @@ final class PullAttempt {
         }
     }
 
-    /**
-     * Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no
-     * byte is missing.
-     */
+    /** Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
     void openPartial() throws InterruptedException {
         try {
             partial = context.files().receive(entry);
@@ -226,8 +220,8 @@ final class PullAttempt {
     }
 
     /**
-     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards
-     * each of them has ended, has another peer, or starts again from zero.
+     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards each of them has
+     * ended, has another peer, or starts again from zero.
      *
      * @param open the attempts for one large file or for several small ones
      */

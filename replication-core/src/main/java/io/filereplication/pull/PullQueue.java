@@ -22,8 +22,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * All pulls of one puller, and the queues in which they wait for a worker or a retry. A newer version of a file
- * replaces an older one, unless an unfinished change or view needs the older one.
+ * All pulls of one puller, and the queues in which they wait for a worker or a retry. A newer version of a file replaces an older one,
+ * unless an unfinished change or view needs the older one.
  *
  * <pre>
  *   offer -> take -> PullWorker -> PublishQueue -> end
@@ -31,13 +31,13 @@ import org.jspecify.annotations.Nullable;
  *             +-- retry -+--------------+
  * </pre>
  *
- * <p>Small files and large files wait in separate queues. Each kind may use {@link PullerConfig#workers()} workers, and
- * both together one more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls
- * of each kind wait for a worker, and at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these
- * limits are <em>deferred</em>: a later scan finds them again. No pull starts while the {@link PublishLine} is full.
+ * <p>Small files and large files wait in separate queues. Each kind may use {@link PullerConfig#workers()} workers, and both together one
+ * more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls of each kind wait for a worker, and
+ * at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these limits are <em>deferred</em>: a later scan finds them
+ * again. No pull starts while the {@link PublishLine} is full.
  *
- * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a
- * disk or a peer. A pull may end while it is in flight. The queue then ignores all reports about the pull.
+ * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a disk or a peer. A
+ * pull may end while it is in flight. The queue then ignores all reports about the pull.
  */
 final class PullQueue {
     /** The result of an offer. */
@@ -139,8 +139,8 @@ final class PullQueue {
     }
 
     /**
-     * Adds a pull of a kept file, or ends the wait of its existing pull. Such a pull needs no worker, and the queue's
-     * limit does not apply to it.
+     * Adds a pull of a kept file, or ends the wait of its existing pull. Such a pull needs no worker, and the queue's limit does not apply
+     * to it.
      */
     Offer offerKept(FileEntry entry) {
         Offer offer = add(entry, Occasion.REGISTERED, true);
@@ -384,10 +384,7 @@ final class PullQueue {
 
     // Kept files and their changes.
 
-    /**
-     * Passes waiting pulls of {@code content} to the publisher, because that content was kept without a pull and needs
-     * no fetch.
-     */
+    /** Passes waiting pulls of {@code content} to the publisher, because that content was kept without a pull and needs no fetch. */
     void foundKept(FileEntry content) {
         boolean isNeeded = false;
         synchronized (this) {
@@ -426,8 +423,8 @@ final class PullQueue {
     }
 
     /**
-     * Called when a change with these paths has finished or was abandoned. Passes on the kept files that no longer wait
-     * for others, and ends the pulls of older versions that no change needs.
+     * Called when a change with these paths has finished or was abandoned. Passes on the kept files that no longer wait for others, and
+     * ends the pulls of older versions that no change needs.
      */
     void changeEnded(Collection<FilePath> paths) {
         synchronized (this) {
@@ -469,10 +466,7 @@ final class PullQueue {
         return pull;
     }
 
-    /**
-     * Records that the file at the path could not be hashed. This counts as an attempt, and the next one fetches from
-     * the peers.
-     */
+    /** Records that the file at the path could not be hashed. This counts as an attempt, and the next one fetches from the peers. */
     synchronized void unreadable(Pull pull) {
         retry(pull, "cannot verify the file here");
         pull.skipsPath = true;
@@ -480,10 +474,7 @@ final class PullQueue {
 
     // Retries.
 
-    /**
-     * Retries a failed attempt with exponential backoff. When all attempts are used up, the retries continue with
-     * longer pauses.
-     */
+    /** Retries a failed attempt with exponential backoff. When all attempts are used up, the retries continue with longer pauses. */
     synchronized void retry(Pull pull, String reason) {
         if (pull.hasEnded()) {
             return;
@@ -589,8 +580,8 @@ final class PullQueue {
     }
 
     /**
-     * Records that the kept file could not be renamed to its path. If that uses up the normal attempts, this node is
-     * not ready until the file is published or no longer needed.
+     * Records that the kept file could not be renamed to its path. If that uses up the normal attempts, this node is not ready until the
+     * file is published or no longer needed.
      */
     synchronized void blocked(Pull pull) {
         if (!pull.hasEnded()) {

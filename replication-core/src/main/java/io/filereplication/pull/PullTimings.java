@@ -26,9 +26,8 @@ public interface PullTimings {
     default void published(long bytes, Duration took) {}
 
     /**
-     * The time from when this node applied a registration until the file was published here. Only for files that other
-     * nodes wrote and that were pulled because of this registration. For files that a scan found, the time of
-     * registration is unknown.
+     * The time from when this node applied a registration until the file was published here. Only for files that other nodes wrote and that
+     * were pulled because of this registration. For files that a scan found, the time of registration is unknown.
      */
     default void registeredToPublished(Duration took) {}
 }

@@ -21,19 +21,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the pulls. Workers take pulls from the {@link PullQueue}, make a {@link PullAttempt} for each, turn complete
- * files into kept files, and pass these to the {@link PublishQueue}. A worker ends when it has finished the pulls that
- * it took, so that other tasks do not starve.
+ * Runs the pulls. Workers take pulls from the {@link PullQueue}, make a {@link PullAttempt} for each, turn complete files into kept files,
+ * and pass these to the {@link PublishQueue}. A worker ends when it has finished the pulls that it took, so that other tasks do not starve.
  *
- * <p>Runs on several threads at once and blocks on I/O, but only in private methods. An unexpected failure counts as a
- * failed attempt and loses no pull.
+ * <p>Runs on several threads at once and blocks on I/O, but only in private methods. An unexpected failure counts as a failed attempt and
+ * loses no pull.
  */
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
-    /**
-     * After more than this many tries without disk space for a file, the other files of its change no longer wait for
-     * it.
-     */
+    /** After more than this many tries without disk space for a file, the other files of its change no longer wait for it. */
     private static final int MAX_WITHOUT_SPACE = 3;
 
     private static final long AS_FAST_AS_THE_DISK = 0;
@@ -51,8 +47,7 @@ final class PullWorker {
     private final PullAttempt.Context attemptContext;
     private final Wakeups wakeups;
     /**
-     * True if a worker was started but has not polled the queue yet. One at a time is enough: a worker that takes pulls
-     * starts the next.
+     * True if a worker was started but has not polled the queue yet. One at a time is enough: a worker that takes pulls starts the next.
      */
     private final AtomicBoolean isComing = new AtomicBoolean();
 
@@ -254,10 +249,7 @@ final class PullWorker {
         }
     }
 
-    /**
-     * Turns complete files into kept files, passes them on, and empties the list. The files share their fsyncs and
-     * their switch.
-     */
+    /** Turns complete files into kept files, passes them on, and empties the list. The files share their fsyncs and their switch. */
     private void keep(List<PullAttempt> complete) throws InterruptedException {
         List<PullAttempt> wanted = new ArrayList<>(complete.size());
         for (PullAttempt attempt : complete) {
@@ -352,10 +344,7 @@ final class PullWorker {
         checkingMembers.request();
     }
 
-    /**
-     * Polls for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an
-     * event.
-     */
+    /** Polls for new members while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
     private void checkMembersSoon() {
         if (queue.retries() > 0) {
             checkingMembers.requestIn(config.initialBackoff());

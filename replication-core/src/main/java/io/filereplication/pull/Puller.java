@@ -26,15 +26,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replicates every registered file to this node and removes deleted files. There is one puller for each group on a
- * node.
+ * Replicates every registered file to this node and removes deleted files. There is one puller for each group on a node.
  *
- * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged}
- * may be called on the apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the
- * host's {@link Scheduler}. No lock is held across I/O or a callback.
+ * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
+ * apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the host's {@link Scheduler}. No lock is held
+ * across I/O or a callback.
  *
- * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the
- * memory. Files that do not fit are counted as deferred, and a later scan finds them.
+ * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the memory. Files that
+ * do not fit are counted as deferred, and a later scan finds them.
  */
 public final class Puller implements ManifestListener, StoreHost.Wanted, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
@@ -306,9 +305,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
     }
 
-    /**
-     * Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false.
-     */
+    /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
     public void followsLog(boolean now) {
         readiness.followsLog(now);
     }
@@ -389,9 +386,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Queues the file of {@code entry} for hashing ahead of all other waiting files, because a peer or a reader wants
-     * or doubts it. If the queue is full, a later scan finds a file that is in doubt. A caller that only needs the file
-     * retries. Never blocks.
+     * Queues the file of {@code entry} for hashing ahead of all other waiting files, because a peer or a reader wants or doubts it. If the
+     * queue is full, a later scan finds a file that is in doubt. A caller that only needs the file retries. Never blocks.
      *
      * @return false if this node does not want the file
      */
@@ -423,9 +419,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Fetches files that {@code requester} is about to register, and promises to hold them until the current round of
-     * the manifest is over. Blocks until the small files are here. Larger files are fetched in the background, and the
-     * requester repeats its request. While pulling is paused, the response is always busy.
+     * Fetches files that {@code requester} is about to register, and promises to hold them until the current round of the manifest is over.
+     * Blocks until the small files are here. Larger files are fetched in the background, and the requester repeats its request. While
+     * pulling is paused, the response is always busy.
      *
      * @return a response for each file, in order
      */
@@ -448,10 +444,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Returns true if this process has applied everything that was committed before it started, and every file that the
-     * first scan found missing is here. An installed snapshot makes this false until a new scan has finished and its
-     * files are here. Ordinary pulls do not. False while the node does not follow the log, see {@link #followsLog}, and
-     * while a complete file cannot be renamed to its path. Lock-free.
+     * Returns true if this process has applied everything that was committed before it started, and every file that the first scan found
+     * missing is here. An installed snapshot makes this false until a new scan has finished and its files are here. Ordinary pulls do not.
+     * False while the node does not follow the log, see {@link #followsLog}, and while a complete file cannot be renamed to its path.
+     * Lock-free.
      */
     public boolean fullyCaughtUp() {
         return readiness.isReady();
@@ -468,9 +464,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Returns true if the published files reflect only complete changes. False while this node catches up after its
-     * start or an installed snapshot, and while the disk has too little space for both the old and the new files of a
-     * change. Lock-free.
+     * Returns true if the published files reflect only complete changes. False while this node catches up after its start or an installed
+     * snapshot, and while the disk has too little space for both the old and the new files of a change. Lock-free.
      */
     public boolean showsWholeChanges() {
         return readiness.showsWholeChanges();

@@ -10,9 +10,9 @@ import java.util.TreeSet;
 /**
  * Tracks whether this node has all the files that it should have. The queue and the scan report missing files here.
  *
- * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the
- * files that scans found missing are here. The node is <em>ready</em> while it also follows the log and no path is
- * blocked. A deferred version has no pull, so it counts as missing until a scan that began later has finished.
+ * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the files that scans found
+ * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
+ * counts as missing until a scan that began later has finished.
  *
  * <p>Thread-safe. Changes take the lock of this object for a moment. Reads of the readiness take no lock.
  */
@@ -97,9 +97,8 @@ final class Readiness {
     }
 
     /**
-     * The log index up to which every file of the manifest is here. The method reads the manifest's index first. That
-     * index advances only after the listeners were notified of the applied changes, so all missing files up to it are
-     * already known here.
+     * The log index up to which every file of the manifest is here. The method reads the manifest's index first. That index advances only
+     * after the listeners were notified of the applied changes, so all missing files up to it are already known here.
      */
     long caughtUpIndex() {
         long applied = manifest.appliedIndex();
@@ -120,10 +119,7 @@ final class Readiness {
 
     // Reports.
 
-    /**
-     * Updates the readiness from the flags of a pull. The queue calls this under its lock, for the last time when the
-     * pull ends.
-     */
+    /** Updates the readiness from the flags of a pull. The queue calls this under its lock, for the last time when the pull ends. */
     synchronized void update(Pull pull) {
         include(missing, pull.entry.contentLsn(), pull.missing);
         include(awaited, pull, pull.foundByScan && (!pull.unavailable || config.unavailableBlocksReadiness()));
@@ -176,8 +172,8 @@ final class Readiness {
     }
 
     /**
-     * Called when a snapshot has replaced the manifest. {@link #caughtUpIndex} stays at the index that was certain when
-     * the last scan began.
+     * Called when a snapshot has replaced the manifest. {@link #caughtUpIndex} stays at the index that was certain when the last scan
+     * began.
      */
     synchronized void replaced() {
         scanCounts = false;
@@ -185,10 +181,7 @@ final class Readiness {
         freezeAt(scanIndex);
     }
 
-    /**
-     * Called when the puller closes, after which missing files are no longer detected. {@link #caughtUpIndex} stops
-     * growing.
-     */
+    /** Called when the puller closes, after which missing files are no longer detected. {@link #caughtUpIndex} stops growing. */
     synchronized void close() {
         closed = true;
         freezeAt(manifest.appliedIndex());

@@ -50,10 +50,7 @@ final class Reconciler {
         this.wakeups = wakeups;
     }
 
-    /**
-     * Called when this process's writer session is open. Until then the manifest may be out of date, and nothing is
-     * queued.
-     */
+    /** Called when this process's writer session is open. Until then the manifest may be out of date, and nothing is queued. */
     void open() {
         isOpen = true;
     }
@@ -63,8 +60,8 @@ final class Reconciler {
     }
 
     /**
-     * Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. If the file is unwanted,
-     * its older copy is removed.
+     * Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. If the file is unwanted, its older copy is
+     * removed.
      */
     void enqueue(FileEntry entry) {
         if (!isOpen) {

@@ -5,9 +5,8 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A task that runs on a worker on request, never concurrently with itself. Requests while it is queued or running are
- * coalesced into at most one more run, so it needs at most one worker and no queue. Thread-safe; a request never
- * blocks.
+ * A task that runs on a worker on request, never concurrently with itself. Requests while it is queued or running are coalesced into at
+ * most one more run, so it needs at most one worker and no queue. Thread-safe; a request never blocks.
  */
 final class SerialTask {
     private enum State {

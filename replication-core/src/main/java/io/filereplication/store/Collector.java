@@ -36,13 +36,12 @@ import org.slf4j.LoggerFactory;
  *   <li>the round in which the file was promised is over
  * </ul>
  *
- * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the
- * kept files. A put that relied on the promise was then either applied here before the manifest was read, or can never
- * be applied.
+ * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the kept files. A put
+ * that relied on the promise was then either applied here before the manifest was read, or can never be applied.
  *
- * <p>A deleted or replaced file is kept for another day, so that {@code restore} can bring it back. The oldest are
- * deleted earlier if such files fill a tenth of the disk or of the heap, or if that frees enough space for a new file.
- * The switch that reaches the tenth triggers a collection.
+ * <p>A deleted or replaced file is kept for another day, so that {@code restore} can bring it back. The oldest are deleted earlier if such
+ * files fill a tenth of the disk or of the heap, or if that frees enough space for a new file. The switch that reaches the tenth triggers a
+ * collection.
  */
 final class Collector {
     /** Time during which a deleted file can be restored, if there is enough space. */
@@ -57,8 +56,8 @@ final class Collector {
     private static final Duration URGENT_ROUND = Duration.ofSeconds(1);
 
     /**
-     * Backoff after a collection that could not free enough space. During this time, files that do not fit are rejected
-     * without a collection.
+     * Backoff after a collection that could not free enough space. During this time, files that do not fit are rejected without a
+     * collection.
      */
     private static final Duration EXHAUSTED = Duration.ofSeconds(1);
     /** If space is needed, this part (1/100) of the space for restorable files is freed too, so that not every small file starts a collection. */
@@ -133,10 +132,7 @@ final class Collector {
         receiving.remove(partial);
     }
 
-    /**
-     * Accounts for the old files that a switch has kept, and triggers a collection if they exceed the limit. Never
-     * blocks.
-     */
+    /** Accounts for the old files that a switch has kept, and triggers a collection if they exceed the limit. Never blocks. */
     void keptOld(LongStream sizes) {
         if (untilFull.addAndGet(-sizes.map(this::countedBytes).sum()) < 0) {
             untilFull.set(maxBytes / KEPT_PART); // if this collection fails, a later switch starts the next
@@ -153,10 +149,7 @@ final class Collector {
         return Math.max(sizeBytes, max / maxFiles);
     }
 
-    /**
-     * Returns true if files of these sizes can all be restored after their removal. Older restorable files are evicted
-     * for them.
-     */
+    /** Returns true if files of these sizes can all be restored after their removal. Older restorable files are evicted for them. */
     boolean canKeep(LongStream sizes) throws StorageException {
         long max = disk.space().totalBytes() / KEPT_PART;
         long added = sizes.map(size -> countedBytes(size, max)).sum();
@@ -168,8 +161,8 @@ final class Collector {
     }
 
     /**
-     * The low-water mark: once restorable files exceed {@code max} bytes, they are deleted down to this size, so that
-     * not every switch triggers a collection.
+     * The low-water mark: once restorable files exceed {@code max} bytes, they are deleted down to this size, so that not every switch
+     * triggers a collection.
      */
     private static long enough(long max) {
         return max - max / KEPT_PART;
@@ -185,9 +178,7 @@ final class Collector {
         long bytes() throws StorageException;
     }
 
-    /**
-     * Deletes restorable files to free space for a new file. Does nothing if an attempt failed less than a second ago.
-     */
+    /** Deletes restorable files to free space for a new file. Does nothing if an attempt failed less than a second ago. */
     void freeSpace(Missing missing) throws StorageException {
         freeingSpace.lock();
         try {

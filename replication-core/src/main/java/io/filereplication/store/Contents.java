@@ -172,8 +172,8 @@ final class Contents {
     }
 
     /**
-     * Re-identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file
-     * and records its new inode if the content is the same.
+     * Re-identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file and records its new
+     * inode if the content is the same.
      */
     void recognise(@Nullable PublishedFile known) throws StorageException, InterruptedException {
         Seen seen = known == null ? null : disk.stat(known.path().value());
@@ -252,10 +252,7 @@ final class Contents {
         }
     }
 
-    /**
-     * Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until
-     * it is released.
-     */
+    /** Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until it is released. */
     Kept copy(FilePath path, Sha256 content) throws StorageException {
         String copy = COPY + nextCopy.incrementAndGet();
         String place = Names.inPartial(copy);

@@ -9,8 +9,8 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches the digests of files at registered paths that this node did not publish. In memory and bounded; an evicted
- * file is hashed again. Thread-safe; no I/O.
+ * Caches the digests of files at registered paths that this node did not publish. In memory and bounded; an evicted file is hashed again.
+ * Thread-safe; no I/O.
  */
 final class ForeignFiles {
     private static final int MAX_FILES = 100_000;

@@ -36,8 +36,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This node's list of published files, stored as a write-ahead log. Each switch appends one record with the paths that
- * got a file and the paths that lost theirs:
+ * This node's list of published files, stored as a write-ahead log. Each switch appends one record with the paths that got a file and the
+ * paths that lost theirs:
  *
  * <pre>
  *   journal-4   everything that was published when journal-4 began
@@ -45,16 +45,14 @@ import org.slf4j.LoggerFactory;
  *               given  c.parquet (SHA-256 60a1…, 9 bytes, inode 78)
  * </pre>
  *
- * <p>A journal starts with a checkpoint of everything that was published when it was created, called the
- * <i>beginning</i>. Records of later switches follow. When they are as long as the beginning, the journal is compacted:
- * a new journal replaces the old one.
+ * <p>A journal starts with a checkpoint of everything that was published when it was created, called the <i>beginning</i>. Records of later
+ * switches follow. When they are as long as the beginning, the journal is compacted: a new journal replaces the old one.
  *
- * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the
- * switch with {@link Switch#finish}.
+ * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the switch with {@link
+ * Switch#finish}.
  *
- * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is
- * preceded by its length (4) and CRC32C (4). Zeros after the last record preallocate space, so that files can be
- * removed when the disk is full.
+ * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is preceded by its length (4)
+ * and CRC32C (4). Zeros after the last record preallocate space, so that files can be removed when the disk is full.
  *
  * <p><b>Threads:</b> any thread may read at any time, from memory. Changes require the store's lock.
  */
@@ -96,10 +94,7 @@ final class Journal implements AutoCloseable {
     private volatile long appliedIndex = -1;
 
     // Guarded by the store's lock.
-    /**
-     * The files that each path had according to the records after the beginning. {@link Switch#finish} consumes them at
-     * startup.
-     */
+    /** The files that each path had according to the records after the beginning. {@link Switch#finish} consumes them at startup. */
     private Map<FilePath, List<PublishedFile>> former = new HashMap<>();
     /** Directories above the paths in these records. Their names may not be durable. */
     private final Set<String> changedDirectories = new TreeSet<>();
@@ -193,9 +188,7 @@ final class Journal implements AutoCloseable {
         return numbers;
     }
 
-    /**
-     * Returns true if the file {@code name} in the store's own directory has a journal's prefix but is not a journal.
-     */
+    /** Returns true if the file {@code name} in the store's own directory has a journal's prefix but is not a journal. */
     static boolean isForeign(String name) {
         return name.startsWith(PREFIX) && !NAME.matcher(name).matches();
     }
@@ -479,8 +472,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a
-     * crash, the next process applies the record. {@link #settle} prevents that replay.
+     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a crash, the next
+     * process applies the record. {@link #settle} prevents that replay.
      */
     void stays(PublishedFile file) {
         published.put(file.path(), file);
@@ -489,8 +482,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Records the actual state of each path that differs from the last record. Needed before the root is moved to
-     * another disk, where each file gets a new inode.
+     * Records the actual state of each path that differs from the last record. Needed before the root is moved to another disk, where each
+     * file gets a new inode.
      */
     void settle(long nowMillis) throws StorageException {
         List<PublishedFile> given = new ArrayList<>();
@@ -649,8 +642,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Compacts the journal: writes the current state to a new journal and deletes the old one. Takes about a second for
-     * a million files. With a million files, this happens about once in a million switches.
+     * Compacts the journal: writes the current state to a new journal and deletes the old one. Takes about a second for a million files.
+     * With a million files, this happens about once in a million switches.
      */
     void renew() throws StorageException {
         syncDirectories();

@@ -38,16 +38,16 @@ import java.util.TreeMap;
  *   attributes          count (1 byte), then for each: key length (1), key, value length (2), value; UTF-8
  * </pre>
  *
- * <p>All numbers are big-endian. A build that adds something raises {@link Journal#VERSION}, and writes it only when
- * its log format is enabled. An older build rejects the journal and changes nothing.
+ * <p>All numbers are big-endian. A build that adds something raises {@link Journal#VERSION}, and writes it only when its log format is
+ * enabled. An older build rejects the journal and changes nothing.
  *
  * @param part the part of the journal that contains the record
  * @param atMillis time of writing
  * @param appliedIndex the manifest's applied index on this node
  * @param given files that got their path
  * @param taken paths that lost their file
- * @param deleted in the beginning of a journal: files that were deleted earlier. Later: kept files that were deleted
- *     before they got their path
+ * @param deleted in the beginning of a journal: files that were deleted earlier. Later: kept files that were deleted before they got their
+ *     path
  * @param notes texts that replace earlier ones
  */
 record JournalRecord(

@@ -19,11 +19,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files in {@code kept/}: complete and durable, but not published, because they are not yet or no longer
- * registered.
+ * The files in {@code kept/}: complete and durable, but not published, because they are not yet or no longer registered.
  *
- * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it.
- * The locks are striped by name.
+ * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it. The locks are
+ * striped by name.
  */
 final class KeptFiles {
     /** The round of files that were never promised. */
@@ -121,8 +120,8 @@ final class KeptFiles {
     }
 
     /**
-     * Called when the writer session of this process is open. Treats all files as promised in the current round,
-     * because earlier processes may have promised them.
+     * Called when the writer session of this process is open. Treats all files as promised in the current round, because earlier processes
+     * may have promised them.
      */
     void opened() {
         for (Kept file : files.values()) {
@@ -155,8 +154,8 @@ final class KeptFiles {
     }
 
     /**
-     * Recovers a file from {@code partial/}. Earlier builds published small files directly from there, and this build
-     * must finish their last switch.
+     * Recovers a file from {@code partial/}. Earlier builds published small files directly from there, and this build must finish their
+     * last switch.
      */
     private boolean takeFromPartial(String name, PublishedFile file) throws StorageException {
         if (!file.isStill(disk.stat(Names.inPartial(name)))) {
@@ -174,8 +173,8 @@ final class KeptFiles {
     // Adding files.
 
     /**
-     * Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. The result
-     * is in use until {@link #release}.
+     * Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. The result is in use until
+     * {@link #release}.
      *
      * @param partialName equal to {@code name} if the file was received
      */
@@ -198,9 +197,8 @@ final class KeptFiles {
     }
 
     /**
-     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a
-     * published file loses its path, and before a file is registered in place. The result is in use until {@link
-     * #release}.
+     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a published file loses its
+     * path, and before a file is registered in place. The result is in use until {@link #release}.
      *
      * @param path null if another program wrote the file
      * @param isIntact true if the bytes are known to match the name
@@ -264,9 +262,7 @@ final class KeptFiles {
         }
     }
 
-    /**
-     * Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately.
-     */
+    /** Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately. */
     Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact)
             throws StorageException {
         Lock lock = lock(name);
@@ -292,8 +288,7 @@ final class KeptFiles {
     }
 
     /**
-     * Renames a file. Ignores an error if the file at the new name has {@code stamp}, because a rename may take effect
-     * despite an error.
+     * Renames a file. Ignores an error if the file at the new name has {@code stamp}, because a rename may take effect despite an error.
      */
     private void rename(String from, String to, FileStamp stamp) throws StorageException {
         try {
@@ -364,8 +359,7 @@ final class KeptFiles {
     }
 
     /**
-     * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports
-     * the promise.
+     * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports the promise.
      *
      * @return the round, or {@link #NEVER} if the file is missing or not verified on this node
      */
@@ -462,8 +456,7 @@ final class KeptFiles {
     }
 
     /**
-     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if an intact copy has
-     * replaced it.
+     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if an intact copy has replaced it.
      *
      * @param before the result of {@link Kept#stamp} before the file was opened
      */

@@ -57,9 +57,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     // Changes.
 
     /**
-     * Tells the store that the writer session of this process is open, so the manifest is at least as new as the local
-     * files. From now on, files may be removed and collected, unless the manifest does not match the files: see {@link
-     * #distrust}. Call this before the first publish or removal.
+     * Tells the store that the writer session of this process is open, so the manifest is at least as new as the local files. From now on,
+     * files may be removed and collected, unless the manifest does not match the files: see {@link #distrust}. Call this before the first
+     * publish or removal.
      */
     void opened() throws StorageException;
 
@@ -106,8 +106,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Optional<StorageException>> keep(List<Whole> files);
 
     /**
-     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this
-     * node. Durable on return.
+     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this node. Durable on
+     * return.
      *
      * @return for each file, in order, the round, or -1 if the file is not complete on this node
      */
@@ -123,8 +123,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     Changed publish(List<FileEntry> files);
 
     /**
-     * Applies one change of the log in one switch, or not at all: publishes kept files and removes the files of other
-     * paths. Does not compare the files with the manifest, which may be newer.
+     * Applies one change of the log in one switch, or not at all: publishes kept files and removes the files of other paths. Does not
+     * compare the files with the manifest, which may be newer.
      *
      * @param isDue called while no other thread can change a path; if it returns false, nothing is done
      */
@@ -177,8 +177,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException;
 
     /**
-     * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and
-     * fsyncs each file and each directory once. Files fail independently, for example if one changes in the meantime.
+     * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and fsyncs each file
+     * and each directory once. Files fail independently, for example if one changes in the meantime.
      *
      * @return the result for each file, in order
      */
@@ -310,10 +310,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * The outcome of a change, or of publishing several files.
      *
      * @param files the outcome for each file, in order
-     * @param removed the files that lost their path and were not replaced. Some were removed only because a path cannot
-     *     be both a file and a directory
-     * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and
-     *     the caller must retry
+     * @param removed the files that lost their path and were not replaced. Some were removed only because a path cannot be both a file and
+     *     a directory
+     * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and the caller must retry
      */
     record Changed(List<Outcome> files, List<PublishedFile> removed, boolean hasChanged) {}
 

@@ -4,9 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 
-/**
- * A complete file that this process is registering. Peers can fetch it. The file is not deleted before it is closed.
- */
+/** A complete file that this process is registering. Peers can fetch it. The file is not deleted before it is closed. */
 public interface PendingFile extends AutoCloseable {
     FilePath path();
 
@@ -15,8 +13,8 @@ public interface PendingFile extends AutoCloseable {
     long sizeBytes();
 
     /**
-     * Fsyncs the file and closes its descriptor, which is the first half of {@link #sync}. Several files can then share
-     * the second half, the fsync of their directory. Blocks. A failure is reported by {@link #sync}.
+     * Fsyncs the file and closes its descriptor, which is the first half of {@link #sync}. Several files can then share the second half,
+     * the fsync of their directory. Blocks. A failure is reported by {@link #sync}.
      *
      * @return false after a failure
      */
@@ -25,8 +23,8 @@ public interface PendingFile extends AutoCloseable {
     }
 
     /**
-     * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are
-     * deleted, and the file can only be closed. Has no effect after the first success.
+     * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are deleted, and the file can
+     * only be closed. Has no effect after the first success.
      */
     default void sync() throws StorageException {}
 

@@ -300,9 +300,7 @@ final class Publisher {
             this.stamp = bytes == null ? null : bytes.stamp();
         }
 
-        /**
-         * Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths.
-         */
+        /** Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths. */
         void statKeptFile() throws StorageException {
             if (!kept.isStillIntact(name)) {
                 stamp = null;
@@ -318,10 +316,7 @@ final class Publisher {
             return outcome == null;
         }
 
-        /**
-         * Identifies the files that will lose their path, to distinguish this node's files from those of other
-         * programs.
-         */
+        /** Identifies the files that will lose their path, to distinguish this node's files from those of other programs. */
         void recogniseOldFiles() throws InterruptedException {
             try {
                 contents.recognise(journal.get(entry.path()));

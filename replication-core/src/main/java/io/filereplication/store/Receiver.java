@@ -147,10 +147,7 @@ final class Receiver {
             isOpen = true;
         }
 
-        /**
-         * Returns the bytes to reserve. Skips the stat for small files, because reserving too much for a moment is
-         * cheaper.
-         */
+        /** Returns the bytes to reserve. Skips the stat for small files, because reserving too much for a moment is cheaper. */
         private long missingBytes() throws StorageException {
             Seen seen = entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? null : disk.stat(Names.inPartial(name));
             long here = seen == null ? 0 : seen.stamp().sizeBytes();

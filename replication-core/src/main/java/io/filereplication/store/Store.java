@@ -50,8 +50,8 @@ import org.slf4j.LoggerFactory;
  *   .filereplication/digests/SHA256  digests of each MiB of a larger file ({@link DigestStore})
  * </pre>
  *
- * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its
- * path. Only one switch runs at a time. Published and kept files are never modified.
+ * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its path. Only one
+ * switch runs at a time. Published and kept files are never modified.
  */
 public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
@@ -135,10 +135,7 @@ public final class Store implements LocalFiles {
         }
     }
 
-    /**
-     * Recovers the changes of the last process: makes them durable and completes them. {@code SwitchCrashTest} depends
-     * on this order.
-     */
+    /** Recovers the changes of the last process: makes them durable and completes them. {@code SwitchCrashTest} depends on this order. */
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();

@@ -22,8 +22,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One crash-atomic step in which some paths get a new file and others lose theirs. Published names change only in this
- * class.
+ * One crash-atomic step in which some paths get a new file and others lose theirs. Published names change only in this class.
  *
  * <pre>
  *   1  link each file that loses its path into kept/, and fsync kept/
@@ -32,11 +31,11 @@ import org.slf4j.LoggerFactory;
  *   4  rename the new files to their paths, and unlink the removed files
  * </pre>
  *
- * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2,
- * nothing has changed. After a later crash, {@link #finish} repeats steps 3 and 4.
+ * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has changed.
+ * After a later crash, {@link #finish} repeats steps 3 and 4.
  *
- * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old
- * file is moved to {@code kept/} in step 3, so its path is empty until step 4.
+ * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to {@code
+ * kept/} in step 3, so its path is empty until step 4.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -155,8 +154,7 @@ final class Switch {
     }
 
     /**
-     * {@code isNew} is false during recovery: the journal already has the switch, so it is too late to check that the
-     * path can be changed.
+     * {@code isNew} is false during recovery: the journal already has the switch, so it is too late to check that the path can be changed.
      */
     private void give(Given file, boolean isNew) throws StorageException {
         FilePath path = file.file.path();
@@ -314,8 +312,8 @@ final class Switch {
     }
 
     /**
-     * Marks a file as doubtful if its rename or unlink failed, because the operation may have taken effect anyway. This
-     * process or the next one retries.
+     * Marks a file as doubtful if its rename or unlink failed, because the operation may have taken effect anyway. This process or the next
+     * one retries.
      */
     private void doubtFailures() {
         for (Given file : given) {
@@ -338,10 +336,7 @@ final class Switch {
         return old.values().stream().mapToLong(file -> file.seen.stamp().sizeBytes());
     }
 
-    /**
-     * Crash recovery: repeats steps 3 and 4 for the switches after the journal's beginning, because their renames may
-     * not be durable.
-     */
+    /** Crash recovery: repeats steps 3 and 4 for the switches after the journal's beginning, because their renames may not be durable. */
     static void finish(Disk disk, Journal journal, KeptFiles kept, NodeLog log) throws StorageException {
         Map<FilePath, List<PublishedFile>> before = journal.takeFormer();
         Switch last = new Switch(

@@ -1,13 +1,12 @@
 /**
  * This node's disk: the published files, the kept files, and the switches between the two.
  *
- * <p><b>Place in the flow:</b> {@code pull} stores received files here, {@code serve} opens them for peers, and the
- * client keeps the files that it registers. Read {@link io.filereplication.store.Store} first, then {@link
- * io.filereplication.store.Switch}.
+ * <p><b>Place in the flow:</b> {@code pull} stores received files here, {@code serve} opens them for peers, and the client keeps the files
+ * that it registers. Read {@link io.filereplication.store.Store} first, then {@link io.filereplication.store.Switch}.
  *
- * <p><b>Invariant:</b> a published path has a complete file that was registered when the path got it, or no file. Bytes
- * are durable before their name is, and kept before anything is proposed. Only {@code Switch} changes published names.
- * Only {@code Collector} deletes complete files.
+ * <p><b>Invariant:</b> a published path has a complete file that was registered when the path got it, or no file. Bytes are durable before
+ * their name is, and kept before anything is proposed. Only {@code Switch} changes published names. Only {@code Collector} deletes complete
+ * files.
  */
 @NullMarked
 package io.filereplication.store;
