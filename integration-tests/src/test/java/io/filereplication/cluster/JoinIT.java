@@ -1,18 +1,32 @@
 package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.FileReplication;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A new node joins a running cluster and gets the manifest as a snapshot. */
+/** A new node joins a running cluster. */
 @Timeout(180)
 class JoinIT {
     @TempDir
@@ -49,5 +63,42 @@ class JoinIT {
         cluster.assertConverged(expected);
         assertThat(cluster.installedSnapshot(joined)).isPositive();
         cluster.awaitPulled(joined, expected.size());
+    }
+
+    @Test
+    void aNodeThatDiedWhileItWasAddedBlocksNoLaterChangeOfABusyGroup() throws Exception {
+        cluster.start();
+        cluster.put(1, "a", new byte[1]);
+        FileReplication files = cluster.node(1).files();
+        AtomicBoolean isBusy = new AtomicBoolean(true);
+        CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> {
+            while (isBusy.get()) {
+                files.awaitCurrent().exceptionally(failure -> null).join();
+            }
+        });
+        try {
+            RaftGroup group = cluster.group();
+            List<RaftPeer> withDead = new ArrayList<>(group.getPeers());
+            withDead.add(TestCluster.newPeer("dead"));
+            RaftProperties impatient = TestCluster.properties();
+            RaftClientConfigKeys.Rpc.setRequestTimeout(impatient, TimeDuration.ONE_SECOND);
+            try (RaftClient client = RaftClient.newBuilder()
+                    .setRaftGroup(group)
+                    .setProperties(impatient)
+                    .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(3, TimeDuration.ZERO))
+                    .build()) {
+                assertThatThrownBy(() -> client.admin().setConfiguration(withDead))
+                        .isInstanceOf(IOException.class);
+            }
+
+            assertThat(cluster.node(1)
+                            .group()
+                            .changeMembers()
+                            .remove(cluster.peer(3).getId(), TestCluster.PATIENCE))
+                    .hasSize(2);
+        } finally {
+            isBusy.set(false);
+            writer.join();
+        }
     }
 }

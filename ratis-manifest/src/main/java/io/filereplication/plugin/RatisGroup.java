@@ -11,6 +11,7 @@ import io.filereplication.pull.PullNumber;
 import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.workaround.StagingTimeoutFix;
 import java.io.IOException;
 import java.net.Socket;
 import java.time.Duration;
@@ -27,6 +28,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -38,8 +40,10 @@ import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
@@ -276,6 +280,13 @@ final class RatisGroup implements MemberChange.Group {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
             var unused = here.files().awaitCurrent();
+            NodeId leader = here.members().here().leader();
+            if (e instanceof ReconfigurationInProgressException && leader != null) {
+                List<RaftPeerId> members = Stream.concat(present.voters().stream(), present.listeners().stream())
+                        .map(RaftPeer::getId)
+                        .toList();
+                StagingTimeoutFix.enforce(asking, RaftPeerId.valueOf(leader.value()), members, properties);
+            }
             throw e;
         }
     }
