@@ -15,9 +15,10 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Metrics and settings in docs/operations.md exist. */
+/** The metrics and settings that docs/operations.md names exist, and docs/reference.md lists every metric. */
 class OperationsTest {
     private static final String DOCUMENT = "docs/operations.md";
+    private static final String REFERENCE = "docs/reference.md";
     private static final Pattern IN_PROMETHEUS = Pattern.compile("file_replication_[a-z0-9_]+");
     private static final Pattern SETTING = Pattern.compile("`(file\\.replication\\.[a-z.-]+)`");
 
@@ -25,11 +26,11 @@ class OperationsTest {
     @Test
     void tableOfMetricsIsThatOfTheCatalogue() throws Exception {
         if (System.getProperty("readme.update") != null) {
-            Documents.replaceSection(DOCUMENT, "metrics", table());
+            Documents.replaceSection(REFERENCE, "metrics", table());
         }
 
-        assertThat(Documents.section(DOCUMENT, "metrics"))
-                .as("the metrics in docs/operations.md; CONTRIBUTING.md has the command that updates them")
+        assertThat(Documents.section(REFERENCE, "metrics"))
+                .as("the metrics in docs/reference.md; CONTRIBUTING.md has the command that updates them")
                 .isEqualTo(table());
     }
 
@@ -52,7 +53,7 @@ class OperationsTest {
 
     @Test
     void namesOnlySettingsThatExist() throws Exception {
-        String keys = Documents.section("docs/reference.md", "settings");
+        String keys = Documents.section(REFERENCE, "settings");
 
         List<String> unknown = SETTING.matcher(Documents.read(DOCUMENT))
                 .results()

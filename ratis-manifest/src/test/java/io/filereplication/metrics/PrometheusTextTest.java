@@ -26,6 +26,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Reads the Prometheus text with a strict parser. */
 class PrometheusTextTest {
     private static final Path DOCUMENT = Path.of("../docs/operations.md");
+    private static final Path REFERENCE = Path.of("../docs/reference.md");
     /** A metric in an alert rule, with its label selectors. */
     private static final Pattern SELECTED = Pattern.compile("(file_replication_[a-z0-9_]+[a-z0-9])(?:\\{([^}]*)})?");
 
@@ -95,7 +96,7 @@ class PrometheusTextTest {
         Map<String, PrometheusParser.Family> families =
                 PrometheusParser.parse(PrometheusText.of(List.of(group("n1", Readings.from(1_000)))));
         int rows = 0;
-        Matcher row = ROW.matcher(Files.readString(DOCUMENT));
+        Matcher row = ROW.matcher(Files.readString(REFERENCE));
         while (row.find()) {
             rows++;
             String kind = row.group(2);
