@@ -8,7 +8,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -18,17 +20,15 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Checks the documents against the code: commands, Java snippets, settings, statistics, links and names of tests. */
 class ReadmeTest {
-    private static final Pattern LINK = Pattern.compile("\\]\\(([^)#:]+)(#[^)]*)?\\)");
+    private static final Pattern LINK = Pattern.compile("\\]\\(([^)#:]*)(?:#([^)]*))?\\)");
+    private static final Pattern HEADING = Pattern.compile("(?m)^#+ (.*)$");
     private static final Pattern CODE = Pattern.compile("`([^`]+)`");
     private static final Pattern MAVEN = Pattern.compile("(?m)^ *mvn .*$");
     private static final Pattern OPTION =
             Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z-]+(?:,[A-Za-z-]+)*)");
     private static final String BENCHMARKS =
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
-    private static final Pattern FAILURE = Pattern.compile("^\\| (\\d+) \\| [^|]+ \\| ([^|]+) \\|$");
-
-    private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
-    private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
+    private static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
 
     @Test
     void firstShellBlockIsTheDemoAndTheSecondWhatCiRuns() throws Exception {
@@ -114,13 +114,15 @@ class ReadmeTest {
     }
 
     @Test
-    void relativeLinksLeadToFiles() throws Exception {
+    void relativeLinksLeadToFilesAndHeadings() throws Exception {
         List<String> broken = new ArrayList<>();
         for (Path document : Documents.all()) {
             Matcher link = LINK.matcher(Files.readString(document));
             while (link.find()) {
-                if (!Files.exists(document.resolveSibling(link.group(1)))) {
-                    broken.add(document.getFileName() + " -> " + link.group(1));
+                Path target = link.group(1).isEmpty() ? document : document.resolveSibling(link.group(1));
+                if (!Files.exists(target)
+                        || (link.group(2) != null && !anchors(target).contains(link.group(2)))) {
+                    broken.add(document.getFileName() + " -> " + link.group());
                 }
             }
         }
@@ -128,42 +130,46 @@ class ReadmeTest {
         assertThat(broken).isEmpty();
     }
 
-    /** Each numbered failure names test classes. Each class must exist and have a test that can fail. */
-    @Test
-    void failuresNameTestsThatCanFail() throws Exception {
-        List<String> wrong = new ArrayList<>();
-        int rows = 0;
-        for (String line : Documents.read("docs/internals/failures.md").lines().toList()) {
-            Matcher row = FAILURE.matcher(line);
-            if (row.matches()) {
-                rows++;
-                for (String test : code(row.group(2))) {
-                    if (!hasTestThatCanFail(source(test))) {
-                        wrong.add(row.group(1) + ": " + test);
-                    }
-                }
-            }
-        }
-
-        assertThat(rows).isGreaterThan(40);
-        assertThat(wrong).isEmpty();
+    private static List<String> anchors(Path document) throws IOException {
+        return HEADING.matcher(Files.readString(document))
+                .results()
+                .map(heading -> heading.group(1)
+                        .toLowerCase(Locale.ROOT)
+                        .replaceAll("[^a-z0-9 -]", "")
+                        .replace(' ', '-'))
+                .toList();
     }
 
-    private static boolean hasTestThatCanFail(String source) {
-        Matcher test = TEST.matcher(source);
-        return test.find() && ASSERTION.matcher(source).find(test.end());
+    @Test
+    void failuresAndWorkaroundsNameTestsThatExist() throws Exception {
+        String pages = Documents.read("docs/internals/failures.md") + Documents.read("docs/internals/ratis.md");
+
+        assertThat(NAMED_TEST.matcher(pages).results().count()).isGreaterThan(200);
+        assertThat(unknownTests(pages)).isEmpty();
     }
 
     /** Checks that the test above can fail. */
     @Test
-    void noticesClassesWithoutATest() {
-        String test = "    @Test\n    void works() {\n        assertThat(1).isOne();\n    }\n";
+    void noticesTestsThatDoNotExist() throws Exception {
+        assertThat(unknownTests("`ReadmeTest`, `ReadmeTest.everyJavaBlockCompiles`, `ReadmeTest.gone`, `GoneIT`"))
+                .containsExactly("`ReadmeTest.gone`", "`GoneIT`");
+    }
 
-        assertThat(hasTestThatCanFail(test)).isTrue();
-        assertThat(hasTestThatCanFail("")).isFalse();
-        assertThat(hasTestThatCanFail(test.replace("assertThat(1).isOne()", "work()")))
-                .isFalse();
-        assertThat(hasTestThatCanFail(test.replace("@Test", "@Disabled"))).isFalse();
+    private static List<String> unknownTests(String text) throws IOException {
+        Map<String, String> sources = new HashMap<>();
+        List<String> unknown = new ArrayList<>();
+        Matcher test = NAMED_TEST.matcher(text);
+        while (test.find()) {
+            String source = sources.get(test.group(1));
+            if (source == null) {
+                source = source(test.group(1));
+                sources.put(test.group(1), source);
+            }
+            if (source.isEmpty() || (test.group(2) != null && !source.contains("void " + test.group(2) + "("))) {
+                unknown.add(test.group());
+            }
+        }
+        return unknown;
     }
 
     /** CI does not run these commands: benchmarks, single tests, profiles. */
