@@ -26,7 +26,7 @@ import javax.tools.ToolProvider;
  *   <li>If there are new messages, let {@code LogEntries.hasUnknownFields} and {@code SnapshotReader} look into them.
  *   <li>Write new fields or blocks of a snapshot only if {@code SnapshotCut.enabledFormat()} is at least the new format. The same
  *       applies to everything else that a node stores.
- *   <li>Add the golden files of the new format to {@code GoldenFilesTest}, and the format to the table in ARCHITECTURE.md.
+ *   <li>Add the golden files of the new format to {@code GoldenFilesTest}, and the format to docs/internals/formats.md.
  * </ol>
  *
  * <p>{@code ManifestFormatTest}, {@code FormatUpgradeTest} and {@link NextFormatIT} then guard the upgrade and the way back.

@@ -28,6 +28,8 @@ class ReadmeTest {
             Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z-]+(?:,[A-Za-z-]+)*)");
     private static final String BENCHMARKS =
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
+    private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
+    private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
     private static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
 
     @Test
@@ -141,7 +143,7 @@ class ReadmeTest {
     }
 
     @Test
-    void failuresAndWorkaroundsNameTestsThatExist() throws Exception {
+    void failuresAndWorkaroundsNameTestsThatCanFail() throws Exception {
         String pages = Documents.read("docs/internals/failures.md") + Documents.read("docs/internals/ratis.md");
 
         assertThat(NAMED_TEST.matcher(pages).results().count()).isGreaterThan(200);
@@ -155,6 +157,21 @@ class ReadmeTest {
                 .containsExactly("`ReadmeTest.gone`", "`GoneIT`");
     }
 
+    @Test
+    void noticesClassesWithoutATest() {
+        String test = "    @Test\n    void works() {\n        assertThat(1).isOne();\n    }\n";
+
+        assertThat(hasTestThatCanFail(test)).isTrue();
+        assertThat(hasTestThatCanFail(test.replace("assertThat(1).isOne()", "work()")))
+                .isFalse();
+        assertThat(hasTestThatCanFail(test.replace("@Test", "@Disabled"))).isFalse();
+    }
+
+    private static boolean hasTestThatCanFail(String source) {
+        Matcher test = TEST.matcher(source);
+        return test.find() && ASSERTION.matcher(source).find(test.end());
+    }
+
     private static List<String> unknownTests(String text) throws IOException {
         Map<String, String> sources = new HashMap<>();
         List<String> unknown = new ArrayList<>();
@@ -165,7 +182,8 @@ class ReadmeTest {
                 source = source(test.group(1));
                 sources.put(test.group(1), source);
             }
-            if (source.isEmpty() || (test.group(2) != null && !source.contains("void " + test.group(2) + "("))) {
+            if (!hasTestThatCanFail(source)
+                    || (test.group(2) != null && !source.contains("void " + test.group(2) + "("))) {
                 unknown.add(test.group());
             }
         }
