@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * <pre>
  *   log_0-9, log_inprogress_10               a complete log
  *   log_inprogress_0, log_inprogress_10      a power loss took the rename of the first file
- *   log_0-9, log_20-29, log_inprogress_30    killed while old files were deleted, the newest of them first
+ *   log_0-9, log_20-29, log_inprogress_30    a power loss took the deletion of an old file
  *   log_inprogress_0, snapshot.1_50          killed after a snapshot was installed, before the old log was deleted
  * </pre>
  */

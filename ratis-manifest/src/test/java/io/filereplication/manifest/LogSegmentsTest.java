@@ -74,7 +74,7 @@ class LogSegmentsTest {
     }
 
     @Test
-    void aKillInterruptedAPurge() throws IOException {
+    void aPowerLossLeftAGapInAPurge() throws IOException {
         write("log_0-9", 1, 0, 9);
         write("log_20-29", 1, 20, 29);
         write("log_inprogress_30", 1, 30, 31);
