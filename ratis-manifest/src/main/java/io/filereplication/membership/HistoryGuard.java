@@ -2,6 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.NodeId;
 import io.filereplication.membership.Participation.Rpc;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -9,8 +10,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
-import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.ReadIndexRequestProto;
@@ -242,15 +243,16 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
     /** Returns the sender's address from its message, or null. */
     private static @Nullable RaftPeer address(Object message, ByteString sender) {
-        Iterable<RaftPeerProto> peers = message instanceof AppendEntriesRequestProto entries
-                ? entries.getCommitInfosList().stream()
-                        .map(CommitInfoProto::getServer)
-                        .toList()
-                : message instanceof InstallSnapshotRequestProto snapshot
-                        ? snapshot.getLastRaftConfigurationLogEntryProto()
-                                .getConfigurationEntry()
-                                .getPeersList()
-                        : List.of();
+        List<RaftPeerProto> peers = new ArrayList<>();
+        if (message instanceof AppendEntriesRequestProto entries) {
+            entries.getCommitInfosList().forEach(info -> peers.add(info.getServer()));
+        } else if (message instanceof InstallSnapshotRequestProto snapshot) {
+            RaftConfigurationProto configuration =
+                    snapshot.getLastRaftConfigurationLogEntryProto().getConfigurationEntry();
+            peers.addAll(configuration.getPeersList());
+            // A leader that is being removed is only among the old peers.
+            peers.addAll(configuration.getOldPeersList());
+        }
         for (RaftPeerProto peer : peers) {
             if (peer.getId().equals(sender)) {
                 return ProtoUtils.toRaftPeer(peer);

@@ -28,6 +28,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
@@ -192,8 +193,8 @@ class FollowerLogTest {
     private void send(long term, @Nullable LogEntryProto previous, LogEntryProto... entries) {
         AppendEntriesRequestProto.Builder request = AppendEntriesRequestProto.newBuilder()
                 .setServerRequest(RaftRpcRequestProto.newBuilder()
-                        .setRequestorId(
-                                peers.get(term == FIRST_TERM ? 1 : 2).getId().toByteString())
+                        // The node knows no address of this leader, so it cannot request the leader's history.
+                        .setRequestorId(ByteString.copyFromUtf8("leader-" + term))
                         .setReplyId(peers.get(0).getId().toByteString())
                         .setRaftGroupId(RaftGroupIdProto.newBuilder()
                                 .setId(group.getGroupId().toByteString())))
