@@ -97,11 +97,9 @@ final class Bootstrap {
         }
         String names = LogIdentity.names(silent);
         if (formerHistory != null) {
-            return new Standing(
-                    Kind.WAITING,
-                    "The Raft directory is empty, but this node had a log. It waits for the answer of " + names
-                            + ", where the group may still exist: start the members that are down, or take those that are lost for good"
-                            + " off the list (node.peers)");
+            return waiting("waits for the answer of " + names
+                    + ", where the group may still exist: start the members that are down, or take those that are lost for good"
+                    + " off the list (node.peers)");
         }
         // The listed members can bootstrap without silent ones, because a quorum of them must vote.
         return !joins && isTimedOut
@@ -139,8 +137,13 @@ final class Bootstrap {
         return said != null && !said.members().isEmpty() && !isIn(said);
     }
 
-    private static Standing waiting(String reason) {
-        return new Standing(Kind.WAITING, "This node starts for the first time, and " + reason);
+    private Standing waiting(String reason) {
+        return new Standing(
+                Kind.WAITING,
+                (formerHistory == null
+                                ? "This node starts for the first time, and "
+                                : "The Raft directory is empty, but this node had a log. It ")
+                        + reason);
     }
 
     private Standing awaitLeader(MemberLog said) {

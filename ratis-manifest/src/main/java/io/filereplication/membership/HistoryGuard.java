@@ -208,7 +208,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         LogIdentity.Sender sender =
                 senders.computeIfAbsent(new GroupMember(group, from), unused -> new LogIdentity.Sender());
         return participation.rejection(
-                sender, new Rpc(type(message), from, address(message, request.getRequestorId()), term(message)));
+                sender, new Rpc(type(message), from, address(message, request.getRequestorId())));
     }
 
     private static Rpc.Type type(Object message) {
@@ -216,14 +216,6 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             return vote.hasCandidateLastEntry() ? Rpc.Type.VOTE : Rpc.Type.EMPTY_VOTE;
         }
         return message instanceof StartLeaderElectionRequestProto ? Rpc.Type.START_ELECTION : Rpc.Type.REPLICATION;
-    }
-
-    /** Returns the term of a leader's RPC, and 0 for others. */
-    private static long term(Object message) {
-        if (message instanceof AppendEntriesRequestProto entries) {
-            return entries.getLeaderTerm();
-        }
-        return message instanceof InstallSnapshotRequestProto snapshot ? snapshot.getLeaderTerm() : 0;
     }
 
     private static @Nullable RaftRpcRequestProto request(Object message) {

@@ -39,6 +39,7 @@ public final class Joining {
     private final BooleanSupplier isMember;
     private final Scheduler time;
     private final NodeLog log;
+    private volatile boolean isStopped;
     private final AtomicBoolean isStarted = new AtomicBoolean();
     private volatile Optional<String> problem = Optional.empty();
 
@@ -65,7 +66,7 @@ public final class Joining {
 
     /** A sentence for an operator while this node is no member. */
     public Optional<String> problem() {
-        return isMember.getAsBoolean() ? Optional.empty() : problem;
+        return isStopped || isMember.getAsBoolean() ? Optional.empty() : problem;
     }
 
     /** Call this when the node starts. {@code isNew} is true if it has neither a log nor initial members. */
@@ -102,7 +103,15 @@ public final class Joining {
         }
     }
 
+    /** Ends the requests, because this node must not be added under its id. */
+    public void stop() {
+        isStopped = true;
+    }
+
     private void ask(int number) {
+        if (isStopped) {
+            return;
+        }
         if (isMember.getAsBoolean()) {
             end();
             return;

@@ -132,6 +132,7 @@ final class LocalLog {
                 last,
                 isStored ? index : before == null ? RaftLog.INVALID_LOG_INDEX : before.configurationIndex(),
                 hasOtherVoters(configuration),
+                RaftLog.INVALID_LOG_INDEX,
                 Commits.withFingerprints(
                         Commits.extend(
                                 before == null ? List.of() : before.commits(),

@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * Finds out if a peer's log is the same log as this node's. It is not after a split brain: the group was bootstrapped twice and has two histories,
  * or a node with a rolled-back directory has voted and the logs have diverged. Raft itself does not notice, so manifests would differ silently.
  *
- * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one connection and one term.
+ * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one connection.
  *
  * <p>Thread-safe. Never blocks.
  */
@@ -59,6 +59,9 @@ public final class LogIdentity {
     /** Peers whose last response described another log. */
     private final Map<NodeId, Conflict> conflicts = new ConcurrentHashMap<>();
 
+    /** Peers that abstained in their last response. A candidate with an empty log may begin to wait after an earlier one. */
+    private final Set<NodeId> abstaining = ConcurrentHashMap.newKeySet();
+
     private volatile boolean polls = true;
 
     /** This node's side of the comparison. */
@@ -83,7 +86,6 @@ public final class LogIdentity {
     /** The sender on one connection. A restarted peer has a new connection. */
     static final class Sender {
         private @Nullable CompletableFuture<MemberLog> response;
-        private long term;
     }
 
     /**
@@ -115,6 +117,7 @@ public final class LogIdentity {
         Set<NodeId> all = peers().keySet();
         respondedNanos.keySet().retainAll(all);
         conflicts.keySet().retainAll(all);
+        abstaining.retainAll(all);
         for (NodeId peer : all) {
             if (polls && polled.add(peer)) {
                 var unused = request(peer).whenComplete((said, failure) -> polled.remove(peer));
@@ -131,20 +134,15 @@ public final class LogIdentity {
      * Identifies the log of an RPC's sender.
      *
      * @param address the sender's address, if the RPC contains it
-     * @param needsFresh true if an earlier response on this connection is not good enough
      */
-    CompletableFuture<Identity> identify(
-            Sender sender, NodeId from, @Nullable RaftPeer address, long term, boolean needsFresh) {
+    CompletableFuture<Identity> identify(Sender sender, NodeId from, @Nullable RaftPeer address) {
         CompletableFuture<MemberLog> response;
         synchronized (sender) {
             response = sender.response;
-            if (polls
-                    && (response == null
-                            || (response.isDone() && (needsFresh || term > sender.term || !isFinal(from, response))))) {
+            if (polls && (response == null || (response.isDone() && !isFinal(from, response)))) {
                 // A sender without an address is a candidate outside the configuration, which gets no vote anyway.
                 response = knows(from, address) ? request(from) : null;
                 sender.response = response;
-                sender.term = Math.max(sender.term, term);
             }
         }
         if (response == null || (!polls && response.isCompletedExceptionally())) {
@@ -168,7 +166,7 @@ public final class LogIdentity {
         }
         MemberLog said = response.join();
         return !said.abstains()
-                && !"".equals(said.history())
+                && !abstaining.contains(from)
                 && identity(from, said).rejection().isEmpty();
     }
 
@@ -230,6 +228,11 @@ public final class LogIdentity {
         if (said == null) {
             conflicts.computeIfPresent(member, (id, conflict) -> new Conflict(conflict.hasDiverged(), true));
             return;
+        }
+        if (said.abstains()) {
+            abstaining.add(member);
+        } else {
+            abstaining.remove(member);
         }
         UUID history = own.history();
         if (history != null && said.hasOther(history.toString())) {

@@ -29,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  * @param lastEntry the last entry on the disk
  * @param configurationIndex the index of the last configuration that was applied from the log, or -1
  * @param hasOtherVoters true if that configuration has a voter besides this node
+ * @param lostIndex an index beyond the log that another member knows it to have had, or -1
  * @param commits see {@link Commits}
  */
 record LogPosition(
@@ -39,6 +40,7 @@ record LogPosition(
         TermIndex lastEntry,
         long configurationIndex,
         boolean hasOtherVoters,
+        long lostIndex,
         List<Commit> commits) {
     /** "FRLOGPO" and the version 1. */
     private static final long MAGIC = 0x46524c4f47504f01L;
@@ -49,6 +51,11 @@ record LogPosition(
     /** Returns false if this position is known to be of another log than one with the history {@code other}. */
     boolean mayBeOf(@Nullable UUID other) {
         return history == null || other == null || history.equals(other);
+    }
+
+    LogPosition withLostIndex(long index) {
+        return new LogPosition(
+                node, history, term, hasVoted, lastEntry, configurationIndex, hasOtherVoters, index, commits);
     }
 
     byte[] toBytes() {
@@ -64,6 +71,7 @@ record LogPosition(
             out.writeLong(lastEntry.getIndex());
             out.writeLong(configurationIndex);
             out.writeBoolean(hasOtherVoters);
+            out.writeLong(lostIndex);
             out.writeByte(commits.size());
             for (Commit commit : commits) {
                 out.writeLong(commit.term());
@@ -92,6 +100,7 @@ record LogPosition(
                     entry(in),
                     in.readLong(),
                     in.readBoolean(),
+                    in.readLong(),
                     entries(in));
             return (int) crc.getValue() == in.readInt() ? position : null;
         } catch (IOException | IllegalArgumentException e) {

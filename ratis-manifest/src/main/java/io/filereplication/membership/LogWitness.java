@@ -53,6 +53,7 @@ public final class LogWitness implements AutoCloseable {
     private volatile boolean hadOlderTerm;
     private @Nullable RandomAccessFile out;
     private boolean isClosed;
+    private boolean hasLoss;
 
     /** Reads the record. The caller holds the lock of the storage root. */
     public LogWitness(NodeId self, Path storageRoot, @Nullable Journaled journal, NodeLog log) {
@@ -144,16 +145,20 @@ public final class LogWitness implements AutoCloseable {
                     ? recovering(shorter(last, journal.index()))
                     : Standing.VOTING;
         }
+        if (last.getIndex() < former.lostIndex() && !local.isEmpty()) {
+            return lost("The Raft directory is older than it was: " + shorter(last, former.lostIndex()));
+        }
+        if (former.hasOtherVoters()
+                && local.configurationIndex() < former.configurationIndex()
+                && former.configurationIndex() <= last.getIndex()) {
+            // No leader sends an entry again that the log has passed.
+            return lost("The list of members in the Raft directory (raft-meta.conf) is missing or older than it was");
+        }
         if (local.isOnlyVoter()) {
             // The only voter has promised nothing to anybody, unless it has forgotten the others.
             return former.hasOtherVoters() && !local.contains(former.lastEntry())
                     ? lost("This node is the only voter in its Raft directory, but its group had more")
                     : Standing.VOTING;
-        }
-        if (local.configurationIndex() < former.configurationIndex()
-                && former.configurationIndex() <= last.getIndex()) {
-            // No leader sends an entry again that the log has passed.
-            return lost("The list of members in the Raft directory (raft-meta.conf) is missing or older than it was");
         }
         if (last.compareTo(former.lastEntry()) < 0) {
             return recovering(shorter(last, former.lastEntry().getIndex()));
@@ -182,6 +187,28 @@ public final class LogWitness implements AutoCloseable {
                         + " to go on with this directory");
     }
 
+    /**
+     * Records that the log had reached {@code index} according to another member, so that a restart without that member finds the loss again.
+     * Blocks.
+     */
+    void recordLoss(LocalLog local, long index) {
+        synchronized (this) {
+            hasLoss = true;
+            try {
+                LogPosition known = recorded != null ? recorded : isClosed ? null : local.position(null);
+                if (known != null && !isClosed && known.lostIndex() < index) {
+                    recorded = known.withLostIndex(index);
+                    write(known.withLostIndex(index).toBytes());
+                    needsSync.set(true);
+                }
+            } catch (IOException e) {
+                log.failure(
+                        LOG, "cannot write {}, so a restart forgets the loss of log entries: {}", file, Reasons.of(e));
+            }
+        }
+        sync();
+    }
+
     /** The committed entries that this node has seen in the log of {@code history}; see {@link Commits}. */
     List<Commit> commits(@Nullable UUID history) {
         LogPosition now = recorded;
@@ -197,7 +224,7 @@ public final class LogWitness implements AutoCloseable {
                 && before.history().equals(local.history())
                 && !(before.equals(former) && local.isOnlyVoter());
         try {
-            LogPosition now = isClosed ? null : local.position(continues ? before : null);
+            LogPosition now = isClosed || hasLoss ? null : local.position(continues ? before : null);
             if (now != null && !now.equals(before)) {
                 write(now.toBytes());
                 recorded = now;

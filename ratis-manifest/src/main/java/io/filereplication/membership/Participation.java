@@ -67,6 +67,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private volatile long startNanos;
     private long startIndex;
+    /** True if the application has started this node with an empty log, or it is a listener. Such a node keeps its id. */
+    private boolean isReadmitted;
+    /** An index that a member has proven lost, or -1. */
+    private volatile long lostIndex = -1;
     /** Only {@link #check} uses this field. */
     private volatile long nextPollNanos;
 
@@ -87,7 +91,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             NodeLog log) {}
 
     /** A Raft RPC, as far as it matters here. {@code address} is the sender's, if the RPC contains it. */
-    record Rpc(Type type, NodeId from, @Nullable RaftPeer address, long term) {
+    record Rpc(Type type, NodeId from, @Nullable RaftPeer address) {
         enum Type {
             VOTE,
             /** A vote request of a candidate without log entries. */
@@ -215,6 +219,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
         LocalLog log = local;
         if (log != null && standing.is(Kind.VOTING) && bootstrap == null) {
             witness.record(log);
+        } else if (log != null && lostIndex >= 0) {
+            witness.recordLoss(log, lostIndex);
         }
     }
 
@@ -248,6 +254,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private void begin(LocalLog log) {
         startNanos = host.time().nanoTime();
         startIndex = Math.max(log.lastEntry().getIndex(), witness.formerIndex());
+        isReadmitted = enrollment == null ? log.isEmpty() : !enrollment.votes();
         Standing found = witness.examine(log);
         if (enrollment != null && enrollment.votes() && log.isEmpty() && !found.is(Kind.LOST)) {
             bootstrap = new Bootstrap(self, enrollment.listed(), enrollment.joins(), witness.formerHistory());
@@ -290,6 +297,13 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     private Standing rolledBack(MemberLog said) {
+        if (isReadmitted) {
+            return new Standing(
+                    Kind.RECOVERING,
+                    "The Raft directory is older than it was: " + self + " had entry " + said.askerIndex()
+                            + ". This node does not vote until a leader has brought it up to date");
+        }
+        lostIndex = said.askerIndex();
         return new Standing(
                 Kind.LOST,
                 "The Raft directory is older than it was: its log ends at entry " + startIndex + ", but " + self
@@ -328,7 +342,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (standing.is(Kind.LOST)) {
             return CompletableFuture.completedFuture(rejection(rpc, MemberLog.unknown(rpc.from())));
         }
-        return peers.identify(sender, rpc.from(), rpc.address(), rpc.term(), bootstrap != null)
+        return peers.identify(sender, rpc.from(), rpc.address())
                 .thenApply(identity -> identity.rejection().or(() -> rejection(rpc, identity.log())));
     }
 

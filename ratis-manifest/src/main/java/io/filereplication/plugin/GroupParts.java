@@ -134,6 +134,7 @@ final class GroupParts implements AutoCloseable {
     private final GroupMetrics metrics;
     private final DataStreamServing serving;
     private final Runnable onRemoved;
+    private final Supplier<@Nullable RaftServer> initializing;
     private final AtomicBoolean begun = new AtomicBoolean();
     private volatile Supplier<Optional<String>> snapshotProblem = Optional::empty;
     private volatile SnapshotShipping.State shipping = SnapshotShipping.State.NOT_SHIPPED;
@@ -147,6 +148,7 @@ final class GroupParts implements AutoCloseable {
     /**
      * Opens the group's storage and creates its parts. Starts nothing. On failure nothing stays open.
      *
+     * @param initializing returns the server as soon as it has initialized a state machine, and null before
      * @param onRemoved called on a thread of Ratis when the server has removed the group
      */
     static GroupParts open(
@@ -154,12 +156,13 @@ final class GroupParts implements AutoCloseable {
             GroupSettings settings,
             @Nullable Enrollment enrollment,
             DataStreamServing serving,
+            Supplier<@Nullable RaftServer> initializing,
             Runnable onRemoved)
             throws StorageException {
         Closer closer = new Closer(node.self() + "@" + settings.group());
         GroupParts opened = null;
         try {
-            opened = new GroupParts(closer, node, settings, enrollment, serving, onRemoved);
+            opened = new GroupParts(closer, node, settings, enrollment, serving, initializing, onRemoved);
             return opened;
         } finally {
             if (opened == null) {
@@ -174,6 +177,7 @@ final class GroupParts implements AutoCloseable {
             GroupSettings settings,
             @Nullable Enrollment enrollment,
             DataStreamServing serving,
+            Supplier<@Nullable RaftServer> initializing,
             Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
@@ -182,6 +186,7 @@ final class GroupParts implements AutoCloseable {
         this.enrollment = enrollment;
         this.serving = serving;
         this.onRemoved = onRemoved;
+        this.initializing = initializing;
         GroupId group = new GroupId(settings.group().getUuid());
         NodeId self = node.self();
         String name = self + "-" + settings.group();
@@ -398,9 +403,7 @@ final class GroupParts implements AutoCloseable {
     /** The server, also before {@link #serverStarted}, because it can get messages and questions of members before. */
     private @Nullable RaftServer server() {
         RaftServer running = server.get();
-        return running != null || stateMachine == null
-                ? running
-                : stateMachine.getServer().getNow(null);
+        return running != null ? running : initializing.get();
     }
 
     /** The members without those that have another history. Their leader would write this node's entries into the wrong log. */
@@ -619,6 +622,9 @@ final class GroupParts implements AutoCloseable {
         }
         if (participation.standing().is(Standing.Kind.LOST)) {
             serving.remove(group());
+            if (joining != null) {
+                joining.stop();
+            }
         } else if (joining != null && participation.removedBy().isPresent() && !isCurrent()) {
             joining.rejoin();
         }
@@ -662,6 +668,10 @@ final class GroupParts implements AutoCloseable {
         @Override
         public void prove(RaftPeer outsider) throws IOException, InterruptedException {
             try {
+                if (histories.isOther(NodeId.of(outsider.getId().toString()))) {
+                    throw new IOException(outsider.getId()
+                            + " has the log of another history: move its Raft directory away, and start it again");
+                }
                 members.expect(outsider);
                 fetcher.prove(NodeId.of(outsider.getId().toString()));
             } catch (FetchException e) {

@@ -74,7 +74,7 @@ final class GroupTable {
         take(id, root, hasRaftDirectory(id));
         GroupParts opened = null;
         try {
-            opened = GroupParts.open(shared, settings, enrollment, serving, () -> {
+            opened = GroupParts.open(shared, settings, enrollment, serving, this::server, () -> {
                 var unused = closeLater(id);
             });
         } finally {

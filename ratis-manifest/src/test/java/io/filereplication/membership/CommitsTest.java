@@ -83,6 +83,7 @@ final class CommitsTest {
                 TermIndex.valueOf(3, 40),
                 11,
                 true,
+                77,
                 List.of(new Commit(2, 10, 0), new Commit(3, 11, -7)));
         byte[] bytes = position.toBytes();
 

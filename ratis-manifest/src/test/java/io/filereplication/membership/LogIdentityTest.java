@@ -89,7 +89,7 @@ final class LogIdentityTest {
 
     private static CompletableFuture<Optional<String>> rejection(
             LogIdentity of, LogIdentity.Sender sender, NodeId from, @Nullable RaftPeer address) {
-        return of.identify(sender, from, address, 1, false).thenApply(LogIdentity.Identity::rejection);
+        return of.identify(sender, from, address).thenApply(LogIdentity.Identity::rejection);
     }
 
     private void answer(NodeStatusProto.Builder answer) {
@@ -143,16 +143,17 @@ final class LogIdentityTest {
     }
 
     @Test
-    void aSenderIsRequestedAgainInItsNextTermAndRejectedIfItsLogHasDiverged() {
+    void aSenderIsRejectedOnItsOldConnectionOnceAPollShowsThatItsLogHasDiverged() {
         commits = List.of(new Commit(2, 12, 0));
         var unused = message();
         answer(history(OURS));
 
-        CompletableFuture<Optional<String>> ofNewLeader =
-                histories.identify(connection, OTHER, null, 3, false).thenApply(LogIdentity.Identity::rejection);
+        histories.pollAll();
+        answer(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
+        CompletableFuture<Optional<String>> later = message();
         answer(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
 
-        assertThat(ofNewLeader.join()).get().asString().contains("diverged");
+        assertThat(later.join()).get().asString().contains("diverged");
         assertThat(histories.problems()).singleElement().asString().contains("n2 have diverged");
         assertThat(histories.isOther(OTHER)).isTrue();
     }

@@ -234,6 +234,28 @@ class DamagedLogNodeTest {
         await().atMost(LIMIT).until(() -> nodes.get(3).refused().isPresent());
         assertThat(nodes.get(3).refused().get().canJoin()).isFalse();
         awaitRejectedVote(1, 3, "must not vote again");
+
+        stop(1, 2, 3);
+        start(3);
+        await("without a witness")
+                .atMost(LIMIT)
+                .until(() -> nodes.get(3).refused().isPresent());
+    }
+
+    /** Without raft-meta.conf, and after a purge, Ratis believes the settings, in which a founder is the only voter. */
+    @Test
+    void aNodeThatLostItsListOfMembersDoesNotLeadAlone() throws Exception {
+        stop(3);
+        delete(raft + "/current/raft-meta.conf");
+        for (String name :
+                directory.resolve(raft + "/current").toFile().list((parent, file) -> file.startsWith("log_"))) {
+            delete(raft + "/current/" + name);
+        }
+
+        start(3, settings(3).setGroup(RaftGroup.valueOf(group, peers.get(2))));
+
+        await().atMost(LIMIT).until(() -> nodes.get(3).refused().isPresent());
+        assertThat(nodes.get(3).refusal()).get().asString().contains("raft-meta.conf");
     }
 
     /** n2 has not seen n3's last start, so nobody can tell in time. */
