@@ -98,7 +98,8 @@ public final class LogWitness implements AutoCloseable {
                 return;
             }
             throw new IOException(
-                    "raft-meta is missing, so this node has forgotten its votes: " + Standing.newId(self));
+                    "raft-meta is missing, so this node has forgotten its votes. Move the Raft directory away, and "
+                            + Standing.newId(self));
         }
         Properties stored = new Properties();
         long term = -1;

@@ -33,7 +33,7 @@ public record Standing(Kind kind, String reason) {
 
     /** The way out for a node that is {@code LOST}. */
     static String newId(Object self) {
-        return "start this node with --join, without an id and with an empty Raft directory, and it takes its place under a new id. To"
+        return "start this node with --join and without an id, and it takes its place under a new id. To"
                 + " decide yourself, run 'member remove " + self + "' on a member, and add a node with another id";
     }
 }
