@@ -87,6 +87,8 @@ final class Pull {
     boolean foundByScan;
     /** True if every member has responded that it does not have the file. */
     boolean unavailable;
+    /** The log has replaced or deleted this version, so the pull lasts only while a change or a view needs it. */
+    boolean isOutdated;
     /** True if the last try failed for lack of disk space. */
     boolean withoutSpace;
     /** True if renaming the kept file to its path has failed repeatedly. */

@@ -168,6 +168,7 @@ final class PullQueue {
                 offeredAgain(other, occasion);
                 return Offer.DUPLICATE;
             }
+            other.isOutdated |= version.isAfter(known);
             if (version.isAfter(known) && !isNeeded(other.entry)) {
                 replaced.add(other);
                 foundByScan |= other.foundByScan;
@@ -343,6 +344,7 @@ final class PullQueue {
     /** Ends the pulls of {@code path}, except versions after {@code at} and versions that an unfinished change or view needs. */
     synchronized void deleted(FilePath path, Lsn at) {
         for (Pull pull : pullsOf(path)) {
+            pull.isOutdated |= !pull.entry.contentLsn().isAfter(at);
             if (!pull.entry.contentLsn().isAfter(at) && !isNeeded(pull.entry)) {
                 supersede(pull, "deleted or not wanted since " + at);
             }
@@ -432,7 +434,7 @@ final class PullQueue {
                 List<Pull> all = pullsOf(path);
                 for (Pull pull : all) {
                     boolean isNewest = pull == all.get(all.size() - 1);
-                    if (!isNewest && !isNeeded(pull.entry)) {
+                    if ((pull.isOutdated || !isNewest) && !isNeeded(pull.entry)) {
                         supersede(pull, "no change needs it any more");
                     } else if (pull.state() == State.AWAITS_CHANGE) {
                         toPublish(pull);

@@ -96,6 +96,19 @@ class PullerChangesTest {
         assertThat(node.heard).noneMatch(event -> event.contains(MERGED.value()));
     }
 
+    @Test
+    void aLostFileOfAChangeIsNotMissingAnyMoreOnceItIsDeletedOrReplaced() {
+        node.fetcher.withheld.addAll(List.of(MERGED, INDEX));
+        change("lost", List.of(MERGED, INDEX));
+        node.advance(Duration.ofHours(1));
+        assertThat(node.puller.unavailable(10)).hasSize(2);
+
+        node.fetcher.withheld.remove(INDEX);
+        change("again", List.of(INDEX), MERGED);
+
+        assertThat(node.puller.unavailable(10)).isEmpty();
+    }
+
     /** A copy that waits for the rest of its change is in doubt, and is verified again. */
     @Test
     void aKeptFileThatIsInDoubtIsLookedAtAgain() throws StorageException {
