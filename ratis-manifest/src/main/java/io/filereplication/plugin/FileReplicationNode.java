@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Standing;
 import io.filereplication.metrics.PrometheusText;
@@ -24,6 +25,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -149,6 +151,9 @@ public final class FileReplicationNode implements AutoCloseable {
             server.start();
         } catch (ExitUtils.ExitException e) {
             throw new IOException("The Ratis server cannot listen: " + e.getCause(), e);
+        } catch (CompletionException e) {
+            // Ratis loads the log and the snapshot on another thread.
+            throw new IOException(Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e), e);
         }
     }
 

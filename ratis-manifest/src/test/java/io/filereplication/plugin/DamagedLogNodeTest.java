@@ -207,6 +207,14 @@ class DamagedLogNodeTest {
 
     /** The leader still believes that n3 has all entries. */
     @Test
+    void aRaftDirectoryThatCannotBeLoadedFailsTheStartWithAnIoException() throws Exception {
+        stop(3);
+        Files.writeString(directory.resolve(raft + "/current/log_inprogress_0"), "this is no segment of a log");
+
+        assertThatThrownBy(() -> start(3)).isInstanceOf(IOException.class).hasMessageContaining("log_inprogress_0");
+    }
+
+    @Test
     void aDamagedNodeCatchesUpWithARunningGroupAndVotesAgain() throws Exception {
         copyThird();
         put(3, "b");
