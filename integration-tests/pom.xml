@@ -199,6 +199,28 @@
       </build>
     </profile>
     <profile>
+      <!-- Many seeds of OperatorCampaignIT. CONTRIBUTING.md has the command. -->
+      <id>campaign</id>
+      <properties>
+        <campaign.minutes>60</campaign.minutes>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <configuration>
+              <!-- The campaign ends by itself. -->
+              <forkedProcessTimeoutInSeconds>0</forkedProcessTimeoutInSeconds>
+              <systemPropertyVariables>
+                <campaign.minutes>${campaign.minutes}</campaign.minutes>
+              </systemPropertyVariables>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- mvn -B -ntp -q -Pbenchmarks -Dbenchmark=NAME -DskipTests verify -->
       <id>benchmarks</id>
       <properties>

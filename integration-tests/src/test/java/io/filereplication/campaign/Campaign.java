@@ -1,0 +1,178 @@
+package io.filereplication.campaign;
+
+import io.filereplication.campaign.Ledger.Call;
+import io.filereplication.campaign.Ledger.Sample;
+import io.filereplication.campaign.Machine.Entry;
+import io.filereplication.campaign.Workload.Pace;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.SplittableRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Runs one seed: bootstraps a group, and then repeats faults, repair and checks. After a failure, the machines' directories stay. */
+final class Campaign {
+    private static final Logger LOG = LoggerFactory.getLogger(Campaign.class);
+
+    private final long seed;
+    private final Settings settings;
+    private final Random random;
+    private final List<String> diary = new ArrayList<>();
+    private final long beginNanos = System.nanoTime();
+    private int steps;
+    private int calls;
+    private int views;
+    private int strictRounds;
+
+    /** @param bound the group must work again within this time after the faults of a round */
+    record Settings(int rounds, Duration electionTimeout, Duration bound) {}
+
+    Campaign(long seed, Settings settings) {
+        this.seed = seed;
+        this.settings = settings;
+        // The first numbers of Random are alike for neighbouring seeds.
+        this.random = new Random(new SplittableRandom(seed).nextLong());
+    }
+
+    /** Returns a summary. */
+    String run(Path directory) throws IOException, InterruptedException {
+        DiskImage.delete(directory);
+        Files.createDirectories(directory);
+        try (Cluster cluster = new Cluster(directory, settings.electionTimeout(), seed)) {
+            try {
+                int size = bootstrap(cluster);
+                for (int round = 1; round <= settings.rounds(); round++) {
+                    note("round " + round);
+                    round(cluster, size);
+                }
+            } catch (Violation | RuntimeException | IOException e) {
+                String report = report(cluster, e);
+                LOG.error("{}", report.lines().findFirst().orElseThrow());
+                Files.writeString(directory.resolve("report.txt"), report);
+                Files.writeString(directory.resolve("threads.txt"), threads());
+                throw new AssertionError(report + "The machines are in " + directory.toAbsolutePath(), e);
+            }
+        }
+        DiskImage.delete(directory);
+        return "Seed " + seed + " passed: " + steps + " steps, " + calls + " calls, " + views + " views and backups, "
+                + strictRounds + " of " + settings.rounds() + " rounds with all checks, " + millis() / 1000 + " s";
+    }
+
+    private int bootstrap(Cluster cluster) throws IOException, InterruptedException {
+        int size = List.of(3, 3, 3, 4, 5, 5).get(random.nextInt(6));
+        int filtered = random.nextInt(3) == 0 ? 0 : (size - 1) / 2;
+        Entry entry = random.nextInt(3) == 0 ? Entry.LISTED_AND_JOINING : Entry.LISTED;
+        for (Machine machine : cluster.spares().subList(0, size)) {
+            machine.install(entry, machine.number <= filtered);
+        }
+        note("bootstrap of " + cluster + " with " + size + " voters, " + filtered + " of them filtered, " + entry);
+        new Repair(cluster, new Promise(size), size, this::note).run(settings.bound());
+        return size;
+    }
+
+    private void round(Cluster cluster, int size) throws IOException, InterruptedException {
+        cluster.beginLedger();
+        Sample first = currentSample(cluster.running().get(0));
+        List<String> members = cluster.running().stream().map(Machine::id).toList();
+        Promise promise = new Promise(members.size());
+        Operator operator = new Operator(cluster, promise, members);
+        for (Step step : Plan.round(random)) {
+            note("step " + ++steps + ": " + step);
+            String result = operator.execute(step);
+            if (!result.isEmpty()) {
+                note("    " + result);
+            }
+            requireNoViolations(cluster.ledger());
+        }
+        note("the faults end; " + promise);
+        cluster.clients.pace = Pace.PAUSED;
+        cluster.network.mend();
+        operator.finish(settings.bound());
+        new Repair(cluster, promise, size, this::note).run(settings.bound());
+        check(cluster, promise, first);
+    }
+
+    private Sample currentSample(Machine machine) throws InterruptedException {
+        if (!Polling.until(
+                settings.bound(), () -> Repair.succeeds(machine.node().files().awaitCurrent()))) {
+            throw new Violation(machine + " does not follow the log");
+        }
+        return machine.process().lastSample().orElseThrow();
+    }
+
+    private void check(Cluster cluster, Promise promise, Sample first) throws InterruptedException {
+        Ledger ledger = cluster.ledger();
+        // Calls and samples first: every commit that they rely on is in the ledger before them.
+        List<Call> ended = List.copyOf(ledger.calls);
+        Sample last = currentSample(cluster.running().get(0));
+        List<Sample> samples = List.copyOf(ledger.samples);
+        List<Ledger.View> made = List.copyOf(ledger.views);
+        requireNoViolations(ledger);
+        if (promise.keepsLog()) {
+            Timeline timeline = new Timeline(first, List.copyOf(ledger.commits));
+            ManifestCheck.samples(timeline, samples);
+            ManifestCheck.views(timeline, made);
+            LinearizabilityCheck.calls(timeline, ended);
+            strictRounds++;
+            calls += ended.size();
+            views += made.size();
+            return;
+        }
+        if (!promise.hadAlarm()) {
+            requireNoSilentLoss(cluster, promise, ManifestCheck.lost(ended, last.files()));
+        }
+        // The images may belong to a history or a branch of the log that was given up.
+        cluster.installed().forEach(Machine::forgetImages);
+    }
+
+    /** Only a witness can notice a loss: a member that acknowledged the change, and still has its disk. */
+    private static void requireNoSilentLoss(Cluster cluster, Promise promise, List<Call> lost) {
+        for (Call call : lost) {
+            if (cluster.withId(call.node())
+                    .filter(witness -> !promise.isDamaged(witness.number))
+                    .isPresent()) {
+                throw new Violation("An acknowledged put is lost, and no status said so: " + call);
+            }
+        }
+    }
+
+    private static void requireNoViolations(Ledger ledger) {
+        if (!ledger.violations.isEmpty()) {
+            throw new Violation(String.join("; ", ledger.violations));
+        }
+    }
+
+    private void note(String line) {
+        if (!diary.isEmpty() && diary.get(diary.size() - 1).endsWith(line)) {
+            return;
+        }
+        LOG.info("seed {}: {}", seed, line);
+        diary.add("%6.1f s  %s".formatted(millis() / 1000.0, line));
+    }
+
+    private long millis() {
+        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - beginNanos);
+    }
+
+    private static String threads() {
+        StringBuilder text = new StringBuilder();
+        Thread.getAllStackTraces().forEach((thread, stack) -> {
+            text.append(thread.getName()).append(' ').append(thread.getState()).append('\n');
+            List.of(stack).forEach(frame -> text.append("    ").append(frame).append('\n'));
+        });
+        return text.toString();
+    }
+
+    private String report(Cluster cluster, Throwable failure) {
+        return "Seed " + seed + " failed after " + steps + " steps: " + failure + "\n\n"
+                + cluster.installed().stream().map(Machine::describe).collect(Collectors.joining("\n")) + "\n\n"
+                + String.join("\n", diary) + "\n\n";
+    }
+}

@@ -1,0 +1,212 @@
+package io.filereplication.campaign;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
+import io.filereplication.campaign.Ledger.Call;
+import io.filereplication.campaign.Ledger.Change;
+import io.filereplication.campaign.Ledger.Commit;
+import io.filereplication.campaign.Ledger.Outcome;
+import io.filereplication.campaign.Ledger.Read;
+import io.filereplication.campaign.Ledger.Sample;
+import io.filereplication.campaign.Ledger.View;
+import java.nio.charset.StandardCharsets;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.UUID;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Test;
+
+/** Each check of the campaign accepts a right ledger and rejects a wrong one. The log puts {@code ONE}, replaces it by {@code TWO}, and deletes it. */
+class ChecksTest {
+    private static final UUID HISTORY = new UUID(1, 1);
+    private static final FilePath PATH = FilePath.of("keep/a");
+    private static final FileEntry ONE = entry("one", 10);
+    private static final FileEntry TWO = entry("two", 20);
+    private static final FileEntry NEVER = entry("never", 20);
+    private static final Sample FIRST = new Sample("n1", HISTORY, 5, Map.of());
+    private static final Commit DELETE = new Commit("n1", HISTORY, new Lsn(30, 0), List.of(), List.of(TWO));
+
+    private final Timeline timeline = new Timeline(FIRST, List.of(commit(ONE), commit(TWO), commit(TWO), DELETE));
+
+    @Test
+    void concurrentCallsMayTakeEffectInAnyOrder() {
+        assertThatCode(() -> check(
+                        call(put(TWO, ONE), Outcome.DONE, 1, 5),
+                        call(put(ONE), Outcome.DONE, 2, 8),
+                        read(ONE, 3, 9),
+                        call(put(NEVER, ONE), Outcome.CONFLICT, 4, 6),
+                        call(put(NEVER), Outcome.UNKNOWN, 7, 10),
+                        read(TWO, 11, 14),
+                        call(delete(TWO), Outcome.DONE, 12, 13),
+                        read(null, 15, 16)))
+                .doesNotThrowAnyException();
+    }
+
+    @Test
+    void aReadMustShowAnAcknowledgedChange() {
+        rejects("No manifest", () -> check(call(put(TWO), Outcome.DONE, 1, 2), read(ONE, 3, 4)));
+    }
+
+    @Test
+    void aReadMustNotGoBackBehindAnEarlierRead() {
+        rejects("No manifest", () -> check(read(TWO, 1, 2), read(ONE, 3, 4)));
+    }
+
+    @Test
+    void aReadMustNotShowALaterChange() {
+        rejects("began after", () -> check(read(TWO, 1, 2), call(put(TWO), Outcome.UNKNOWN, 3, 4)));
+    }
+
+    @Test
+    void anAcknowledgedChangeMustBeInTheLog() {
+        rejects("not in the log", () -> check(call(put(NEVER), Outcome.DONE, 1, 2)));
+    }
+
+    @Test
+    void onlyOneClientDeletesAVersion() {
+        rejects(
+                "not in the log",
+                () -> check(call(delete(TWO), Outcome.DONE, 1, 3), call(delete(TWO), Outcome.DONE, 2, 4)));
+    }
+
+    @Test
+    void aRejectedChangeMustNotBeInTheLog() {
+        rejects("too often", () -> check(call(put(ONE), Outcome.REJECTED, 1, 2)));
+    }
+
+    @Test
+    void aChangeTakesEffectOnce() {
+        Timeline twice = new Timeline(FIRST, List.of(commit(ONE), commit(entry("one", 11))));
+        rejects("too often", () -> LinearizabilityCheck.calls(twice, List.of(call(put(ONE), Outcome.UNKNOWN, 1, 2))));
+    }
+
+    @Test
+    void aConditionMustHold() {
+        rejects("against its condition", () -> check(call(put(TWO, NEVER), Outcome.DONE, 1, 2)));
+    }
+
+    @Test
+    void aConflictNeedsAReason() {
+        Timeline quiet = new Timeline(FIRST, List.of(commit(ONE)));
+        List<Call> calls = List.of(read(ONE, 1, 2), call(put(NEVER, ONE), Outcome.CONFLICT, 3, 4));
+        rejects("No manifest", () -> LinearizabilityCheck.calls(quiet, calls));
+    }
+
+    @Test
+    void nodesMustApplyTheSameChangesOfOneHistory() {
+        rejects("logs differ", () -> new Timeline(FIRST, List.of(commit(TWO), commit(NEVER))));
+        Commit foreign = new Commit("n2", new UUID(2, 2), ONE.lsn(), List.of(ONE), List.of());
+        rejects("second history", () -> new Timeline(FIRST, List.of(foreign)));
+    }
+
+    @Test
+    void aManifestMustBeThatOfItsIndex() {
+        ManifestCheck.samples(timeline, List.of(new Sample("n2", HISTORY, 19, Map.of(PATH, ONE))));
+        rejects(
+                "manifest of n2 at index 20",
+                () -> ManifestCheck.samples(timeline, List.of(new Sample("n2", HISTORY, 20, Map.of(PATH, ONE)))));
+    }
+
+    @Test
+    void aViewMustHaveTheWantedFilesOfItsIndex() {
+        ManifestCheck.views(
+                timeline,
+                List.of(
+                        new View("view", 20, Map.of(PATH, TWO.sha256()), file -> true),
+                        new View("view", 20, Map.of(), file -> false)));
+        rejects(
+                "keep/a is absent",
+                () -> ManifestCheck.views(timeline, List.of(new View("view", 20, Map.of(), file -> true))));
+    }
+
+    @Test
+    void onlyAnAcknowledgedPutCountsAsLost() {
+        Call acknowledged = call(put(ONE), Outcome.DONE, 1, 2);
+        List<Call> calls = List.of(acknowledged, call(put(TWO), Outcome.UNKNOWN, 3, 4));
+
+        assertThat(ManifestCheck.lost(calls, Map.of())).containsExactly(acknowledged);
+        assertThat(ManifestCheck.lost(calls, Map.of(PATH, ONE))).isEmpty();
+    }
+
+    @Test
+    void theGuaranteesEndWithHalfOfTheDisks() {
+        Promise promise = new Promise(4);
+        promise.damage(1, Part.EVERYTHING, false);
+        promise.votersAre(2);
+        assertThat(promise.keepsFiles()).isTrue();
+
+        promise.votersAre(4);
+        promise.forceOut(2);
+        assertThat(promise.keepsFiles()).isFalse();
+        assertThat(promise.keepsLog()).isTrue();
+
+        promise.damage(3, Part.JOURNAL, false);
+        assertThat(promise.keepsLog()).isFalse();
+    }
+
+    @Test
+    void theGuaranteesEndIfNothingOnAMachineRemembersItsLog() {
+        Promise promise = new Promise(5);
+        promise.damage(1, Part.SEGMENTS, true);
+
+        assertThat(promise.objection(1, Part.JOURNAL, false)).isEmpty();
+        assertThat(promise.objection(1, Part.STORAGE_ROOT, false)).isPresent();
+        assertThat(promise.objection(2, Part.EVERYTHING, true)).isPresent();
+    }
+
+    @Test
+    void theSeedFixesTheSteps() {
+        assertThat(Plan.round(new Random(7)))
+                .isEqualTo(Plan.round(new Random(7)))
+                .isNotEqualTo(Plan.round(new Random(8)));
+    }
+
+    private void check(Call... calls) {
+        LinearizabilityCheck.calls(timeline, List.of(calls));
+    }
+
+    private static void rejects(String words, ThrowingCallable check) {
+        assertThatThrownBy(check).isInstanceOf(Violation.class).hasMessageContaining(words);
+    }
+
+    private static FileEntry entry(String content, long index) {
+        byte[] bytes = content.getBytes(StandardCharsets.UTF_8);
+        Lsn at = new Lsn(index, 0);
+        return new FileEntry(
+                PATH, Views.digest(bytes), bytes.length, NodeId.of("n1"), Instant.EPOCH, Attributes.NONE, at, at);
+    }
+
+    private static Commit commit(FileEntry put) {
+        return new Commit("n1", HISTORY, put.lsn(), List.of(put), List.of());
+    }
+
+    private static Change put(FileEntry entry) {
+        return new Change(Map.of(PATH, entry.sha256()), List.of(), Map.of());
+    }
+
+    private static Change put(FileEntry entry, FileEntry expected) {
+        return new Change(Map.of(PATH, entry.sha256()), List.of(), Map.of(PATH, Optional.of(expected)));
+    }
+
+    private static Change delete(FileEntry expected) {
+        return new Change(Map.of(), List.of(PATH), Map.of(PATH, Optional.of(expected)));
+    }
+
+    private static Call call(Change change, Outcome outcome, long begin, long end) {
+        return new Call("n1", change, outcome, begin, end);
+    }
+
+    private static Call read(FileEntry found, long begin, long end) {
+        return new Call("n1", new Read(PATH, Optional.ofNullable(found)), Outcome.DONE, begin, end);
+    }
+}

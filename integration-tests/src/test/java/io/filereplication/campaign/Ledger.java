@@ -1,0 +1,65 @@
+package io.filereplication.campaign;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.Sha256;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Predicate;
+
+/** Everything that the nodes showed and that the clients were told in one round. Thread-safe. */
+final class Ledger {
+    final Queue<Commit> commits = new ConcurrentLinkedQueue<>();
+    final Queue<Sample> samples = new ConcurrentLinkedQueue<>();
+    final Queue<View> views = new ConcurrentLinkedQueue<>();
+    final Queue<Call> calls = new ConcurrentLinkedQueue<>();
+    /** Violations that a node's thread saw at once. They count whatever the damage is. */
+    final Queue<String> violations = new ConcurrentLinkedQueue<>();
+
+    private final AtomicLong clock = new AtomicLong();
+
+    /** Returns a time that is later than all times before. */
+    long now() {
+        return clock.incrementAndGet();
+    }
+
+    /** A change that a node applied. */
+    record Commit(String node, UUID history, Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {}
+
+    /** The manifest of a node after a log entry. */
+    record Sample(String node, UUID history, long index, Map<FilePath, FileEntry> files) {}
+
+    /** The files in a view or a backup, with the digests of their bytes. It must have the files of the manifest that are {@code wanted}. */
+    record View(String name, long index, Map<FilePath, Sha256> files, Predicate<FileEntry> wanted) {}
+
+    /** A request of a client. */
+    sealed interface Request {}
+
+    /**
+     * A change. No two changes put the same content.
+     *
+     * @param expected the entry that each named path must have; empty if the path must be unregistered
+     */
+    record Change(Map<FilePath, Sha256> puts, List<FilePath> deletes, Map<FilePath, Optional<FileEntry>> expected)
+            implements Request {}
+
+    /** A read after {@code awaitCurrent}, with its result. */
+    record Read(FilePath path, Optional<FileEntry> found) implements Request {}
+
+    enum Outcome {
+        DONE,
+        CONFLICT,
+        /** The client was told that the change has no effect, and never will have one. */
+        REJECTED,
+        UNKNOWN
+    }
+
+    /** A request with its outcome. The times come from {@link #now}. */
+    record Call(String node, Request request, Outcome outcome, long begin, long end) {}
+}
