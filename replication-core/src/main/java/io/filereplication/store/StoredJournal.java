@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param history the history of the files; empty if none is recorded
  * @param isDistrusted true if the node has found that the files do not match its manifest
- * @param appliedIndex the manifest's applied index in the last record, or -1
+ * @param appliedIndex the last log index that the journal knows, or -1
  * @param published the published files, in path order
  * @param deleted the files that recently lost their path
  */
@@ -36,12 +36,21 @@ public record StoredJournal(
             return new StoredJournal(
                     journal.note(Note.HISTORY),
                     !journal.note(Note.DISTRUST).isEmpty(),
-                    journal.appliedIndex(),
+                    lastIndex(journal),
                     journal.published().values().stream()
                             .map(PublishedFile::entry)
                             .toList(),
                     List.copyOf(journal.deleted().values()));
         }
+    }
+
+    /** The puller hears a change before the manifest shows it as applied, so a file can be one entry ahead of the index in its record. */
+    private static long lastIndex(Journal journal) {
+        long next = journal.appliedIndex() + 1;
+        return journal.published().values().stream()
+                        .anyMatch(file -> file.entry().contentLsn().index() == next)
+                ? next
+                : next - 1;
     }
 
     /** Discards the repairs that opening a journal writes. */

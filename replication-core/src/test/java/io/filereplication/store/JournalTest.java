@@ -78,6 +78,15 @@ final class JournalTest {
     }
 
     @Test
+    void aStoredJournalCountsAFileThatWasPublishedBeforeItsEntryShowedAsApplied() throws Exception {
+        try (Journal journal = open()) {
+            publish(journal, 19, file("a", 20));
+        }
+
+        assertThat(StoredJournal.read(disk, GROUP, LOG).appliedIndex()).isEqualTo(20);
+    }
+
+    @Test
     void remembersWhatWasPublishedRemovedAndNoted() throws Exception {
         Journal journal = open();
         publish(journal, 1, file("a", 1), file("b", 2));
