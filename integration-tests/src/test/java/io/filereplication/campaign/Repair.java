@@ -101,8 +101,9 @@ final class Repair {
         }
         election = nextElection();
         List<String> members = Cluster.members(leader.get());
-        return hasNoStrangers(members, leader.get())
-                && hasOnlyLivingMembers(members, leader.get())
+        dealWithStrangers(members, leader.get());
+        return hasOnlyLivingMembers(members, leader.get())
+                && hasNobodyWaiting(members)
                 && hasNoLostFiles(leader.get())
                 && hasEnoughUnfilteredMembers()
                 && hasItsSize(members, leader.get())
@@ -128,20 +129,28 @@ final class Repair {
     }
 
     /** Nodes outside the group join if the group needs them and they say that they can. The others are stopped. */
-    private boolean hasNoStrangers(List<String> members, Machine leader) throws IOException, InterruptedException {
+    private void dealWithStrangers(List<String> members, Machine leader) throws IOException, InterruptedException {
         for (Machine machine : cluster.running()) {
-            if (members.contains(machine.id())) {
+            boolean isUsable = unusable(machine, leader).isEmpty();
+            if (members.contains(machine.id()) || (isUsable && invited.contains(machine.id()))) {
                 continue;
             }
-            boolean isUsable = unusable(machine, leader).isEmpty();
-            if (isUsable && invited.contains(machine.id())) {
-                return not(machine + " does not join");
-            }
             boolean canJoin = machine.node().refused().isPresent() || says(machine, "removed");
-            diary.accept((isUsable && canJoin && members.size() < size ? "let join " : "stop ") + machine.describe());
+            boolean isWanted = isUsable && canJoin && members.size() < size;
+            diary.accept((isWanted ? "let join " : "stop ") + machine.describe());
             machine.stop();
-            if (isUsable && canJoin && members.size() < size) {
+            if (isWanted) {
                 invite(machine);
+            }
+        }
+    }
+
+    private boolean hasNobodyWaiting(List<String> members) throws IOException, InterruptedException {
+        for (Machine machine : cluster.running()) {
+            if (!members.contains(machine.id())) {
+                if (says(machine, "filter")) {
+                    liftFilters();
+                }
                 return not(machine + " does not join");
             }
         }

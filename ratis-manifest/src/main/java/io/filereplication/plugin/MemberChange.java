@@ -367,7 +367,7 @@ public final class MemberChange {
                                     + " are lost or fewer copies are enough",
                             null);
                 }
-                pause("waiting for files on the remaining voters");
+                pause("waiting for files, because " + reason);
             }
             return false;
         }

@@ -462,6 +462,21 @@ final class MemberChangeTest {
         assertThat(group.done).isEmpty();
     }
 
+    /** A node that joins by itself shows this reason in its status, and gets no exception. */
+    @Test
+    void theReasonOfAWaitNamesTheFilter() {
+        group.filtered.addAll(List.of(NodeId.of("a"), NodeId.of("b")));
+        List<String> reasons = new ArrayList<>();
+
+        assertThatThrownBy(() ->
+                        change().whileWaiting(reasons::add).remove(RaftPeerId.valueOf("c"), Duration.ofSeconds(5)))
+                .isInstanceOf(MemberChangeException.class);
+
+        assertThat(reasons)
+                .anyMatch(
+                        reason -> reason.startsWith("waiting for files") && reason.contains("b: its filter excludes"));
+    }
+
     /** A program can stop waiting, for example because its user has gone. */
     @Test
     void anExceptionWhileWaitingEndsTheChange() {
