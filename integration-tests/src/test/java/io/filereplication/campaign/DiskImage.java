@@ -44,21 +44,36 @@ record DiskImage(NavigableMap<String, Item> items) {
         return new DiskImage(items);
     }
 
-    /** Reads the directory of a running node until two reads are equal, so that the image is a state that a crash could leave. */
-    static Optional<DiskImage> readStable(Path root) throws IOException {
-        Optional<DiskImage> last = Optional.empty();
+    /**
+     * Reads the directory of a running node until two reads are equal, so that the image is a state that a crash could leave.
+     *
+     * @param links gets the same tree as hard links, which preserve the inodes. The journal recognizes a file by its inode
+     */
+    static Optional<DiskImage> readStable(Path root, Path links) throws IOException {
         for (int i = 0; i < MAX_READS; i++) {
             try {
-                Optional<DiskImage> image = Optional.of(read(root));
-                if (image.equals(last)) {
-                    return image;
+                DiskImage image = read(root);
+                image.link(root, links);
+                if (image.equals(read(root))) {
+                    return Optional.of(image);
                 }
-                last = image;
             } catch (NoSuchFileException e) {
-                last = Optional.empty();
+                // The node has deleted or renamed a file meanwhile.
             }
         }
         return Optional.empty();
+    }
+
+    private void link(Path root, Path links) throws IOException {
+        delete(links);
+        Files.createDirectory(links);
+        for (Map.Entry<String, Item> item : items.entrySet()) {
+            if (item.getValue().isDirectory()) {
+                Files.copy(root.resolve(item.getKey()), links.resolve(item.getKey()));
+            } else {
+                Files.createLink(links.resolve(item.getKey()), root.resolve(item.getKey()));
+            }
+        }
     }
 
     /** Makes the selected names below {@code root} as they are in this image. Unchanged files keep their inodes. */

@@ -157,17 +157,24 @@ final class Machine {
     void crash() throws IOException, InterruptedException {
         sampleAtStop = lastSample();
         process().awaitFlush();
-        Optional<DiskImage> image = DiskImage.readStable(disk);
+        Optional<DiskImage> image = DiskImage.readStable(disk, links());
         process().close();
         process = Optional.empty();
         if (image.isPresent()) {
+            DiskImage.delete(disk);
+            Files.move(links(), disk);
             image.get().restore(disk, name -> true);
             images.add(image.get());
         }
     }
 
     void takeImage() throws IOException {
-        DiskImage.readStable(disk).ifPresent(images::add);
+        DiskImage.readStable(disk, links()).ifPresent(images::add);
+        DiskImage.delete(links());
+    }
+
+    private Path links() {
+        return disk.resolveSibling("links-" + number);
     }
 
     void forgetImages() {

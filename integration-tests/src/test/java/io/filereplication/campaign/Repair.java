@@ -93,6 +93,7 @@ final class Repair {
         Optional<Machine> leader = cluster.leader()
                 .filter(machine -> succeeds(machine.node().files().awaitCurrent()));
         if (leader.isEmpty()) {
+            startStoppedMembers();
             if (!promise.keepsLog() && election.isOver()) {
                 diary.accept(new Recovery(cluster, promise).recoverBest());
                 election = nextElection();
@@ -111,6 +112,19 @@ final class Repair {
                 && acceptsPuts()
                 && hasAllFiles()
                 && members.equals(Cluster.members(leader.get()));
+    }
+
+    /** A node may have become a member just before the operator stopped it. */
+    private void startStoppedMembers() throws IOException {
+        for (Machine asked : cluster.running()) {
+            for (String id : Cluster.members(asked)) {
+                Optional<Machine> member = cluster.withId(id)
+                        .filter(machine -> machine.startFailure().isEmpty());
+                if (member.isPresent()) {
+                    cluster.start(member.get());
+                }
+            }
+        }
     }
 
     /** Does what a node's own status asks for. */
