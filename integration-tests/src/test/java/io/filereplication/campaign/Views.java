@@ -5,13 +5,6 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.campaign.Ledger.View;
-import io.filereplication.node.command.ControlServer;
-import io.filereplication.node.command.Requests;
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
-import io.filereplication.node.control.proto.ControlProtocol.BackupProto;
-import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -62,19 +55,11 @@ final class Views {
         Path backups = scratch.resolve("backups");
         // The path of a socket has at most about 100 bytes.
         Path socket = Files.createTempDirectory("campaign").resolve("socket");
-        BackupProto.Builder request = BackupProto.newBuilder()
-                .setDirectory(backups.toString())
-                .setName(BACKUP_NAME)
-                .setLocal(isLocal)
-                .setWaitMillis(WAIT.toMillis());
-        try (ControlServer server = ControlServer.listen(socket, new Requests(node, storageRoot));
-                ControlClient client = ControlClient.connect(socket)) {
-            DoneProto done =
-                    client.run(RequestProto.newBuilder().setBackup(request).build(), reply -> {});
-            long index = done.getTotalsOrThrow("log_index");
+        try {
+            long index = BackupCall.run(node, storageRoot, socket, backups.resolve(BACKUP_NAME), isLocal, WAIT);
             ledger.views.add(new View("backup of " + id, index, digests(backups.resolve(BACKUP_NAME)), wanted));
             return "index " + index;
-        } catch (CommandFailure e) {
+        } catch (BackupCall.Rejected e) {
             return e.getMessage();
         } finally {
             DiskImage.delete(backups);
