@@ -3,6 +3,7 @@ package io.filereplication.cluster;
 import static io.filereplication.cluster.TestCertificates.STRANGER;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
@@ -81,6 +82,9 @@ class SecurityIT {
         cluster.customize(2, node -> node.setParameters(certificates.mutualTls("n2")));
         cluster.customize(3, node -> node.setParameters(certificates.mutualTls(STRANGER)));
         cluster.start();
+        // The bootstrap waits 30 s for the stranger, as long as a put waits for a leader.
+        await().atMost(TestCluster.PATIENCE.plusSeconds(30))
+                .until(() -> cluster.node(1).group().fullyCaughtUp());
         put(1, 1 << 20);
         cluster.node(2)
                 .files()
