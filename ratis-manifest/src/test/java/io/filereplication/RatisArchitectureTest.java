@@ -32,6 +32,7 @@ class RatisArchitectureTest {
 
     @ParameterizedTest(name = "{0} does not depend on {1}")
     @CsvSource(textBlock = """
+                    ids,        workaround manifest stream client status metrics shipping membership upgrade recovery plugin node cli
                     workaround, manifest stream client status metrics shipping membership upgrade recovery plugin node cli
                     manifest,   stream client status metrics shipping membership upgrade recovery plugin node cli
                     stream,     client status metrics shipping membership upgrade recovery plugin node cli
@@ -60,7 +61,7 @@ class RatisArchitectureTest {
                 .should()
                 .resideInAnyPackage(
                         patterns(
-                                "workaround manifest stream client status metrics shipping membership upgrade recovery plugin node cli"))
+                                "ids workaround manifest stream client status metrics shipping membership upgrade recovery plugin node cli"))
                 .check(CLASSES);
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.client;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
 import java.io.IOException;
@@ -132,8 +133,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
 
     /** Transfers the leadership to {@code successor}, a voter. Blocks. */
     public void handOver(NodeId successor) throws IOException {
-        RaftClientReply reply =
-                client().admin().transferLeadership(RaftPeerId.valueOf(successor.value()), TRANSFER_TIMEOUT_MILLIS);
+        RaftClientReply reply = client().admin().transferLeadership(RaftIds.peerId(successor), TRANSFER_TIMEOUT_MILLIS);
         if (!reply.isSuccess()) {
             throw reply.getException();
         }
@@ -142,7 +142,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     @Override
     public Set<NodeId> others() {
         Set<NodeId> others = new TreeSet<>();
-        members.get().forEach(peer -> others.add(NodeId.of(peer.getId().toString())));
+        members.get().forEach(peer -> others.add(RaftIds.nodeId(peer)));
         others.remove(self);
         return others;
     }
@@ -189,7 +189,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         }
         RaftClientRequest request = RaftClientRequest.newBuilder()
                 .setClientId(client.getId())
-                .setServerId(RaftPeerId.valueOf(member.value()))
+                .setServerId(RaftIds.peerId(member))
                 .setGroupId(group)
                 .setCallId(CallId.getAndIncrement())
                 .setMessage(Message.valueOf(query))

@@ -6,6 +6,7 @@ import io.filereplication.GroupId;
 import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import java.io.IOException;
@@ -77,7 +78,7 @@ public final class Manifest implements ManifestView {
 
     /** Creates an empty manifest of {@code group}, before the first log entry. */
     public Manifest(RaftGroupId group) {
-        this(new GroupId(group.getUuid()));
+        this(RaftIds.groupId(group));
     }
 
     public Manifest(GroupId group) {

@@ -3,6 +3,7 @@ package io.filereplication.manifest;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -145,7 +146,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     @Override
     public void initialize(RaftServer server, RaftGroupId groupId, RaftStorage storage) throws IOException {
         super.initialize(server, groupId, storage);
-        manifest.belongsTo(NodeId.of(server.getId().toString()));
+        manifest.belongsTo(RaftIds.nodeId(server.getId()));
         if (!groupId.getUuid().equals(manifest.group().value())) {
             throw new IOException("The manifest of group " + manifest.group() + " was given to group " + groupId);
         }
@@ -417,7 +418,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     private static void addMembers(Iterable<RaftPeerProto> peers, Set<NodeId> members) {
         for (RaftPeerProto peer : peers) {
-            members.add(NodeId.of(peer.getId().toStringUtf8()));
+            members.add(RaftIds.nodeId(peer.getId()));
         }
     }
 

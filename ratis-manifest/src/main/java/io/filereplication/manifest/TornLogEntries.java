@@ -1,6 +1,6 @@
 package io.filereplication.manifest;
 
-import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.workaround.LogSegments;
 import java.io.File;
@@ -64,7 +64,7 @@ public final class TornLogEntries {
     }
 
     private static NodeLog messages(RaftServer server) {
-        return NodeLog.of(NodeId.of(server.getId().toString()), null, System::nanoTime);
+        return NodeLog.of(RaftIds.nodeId(server.getId()), null, System::nanoTime);
     }
 
     /** {@code limit} is the size of the largest possible entry. */

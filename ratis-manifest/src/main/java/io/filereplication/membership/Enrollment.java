@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -21,7 +22,7 @@ public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration
 
     /** The initial members. */
     List<NodeId> listed() {
-        return group.getPeers().stream().map(RaftMembership::id).toList();
+        return group.getPeers().stream().map(RaftIds::nodeId).toList();
     }
 
     /** Returns false for a listener, which must be listed before the group has it, and cannot bootstrap a group. */

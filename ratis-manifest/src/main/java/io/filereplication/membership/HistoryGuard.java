@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.Participation.Rpc;
 import java.util.ArrayList;
 import java.util.List;
@@ -215,7 +216,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         }
         answers.group = participation;
         NodeId self = participation.peers().self();
-        NodeId from = NodeId.of(request.getRequestorId().toStringUtf8());
+        NodeId from = RaftIds.nodeId(request.getRequestorId());
         String to = request.getReplyId().toStringUtf8();
         if (!to.equals(self.value())) {
             return CompletableFuture.completedFuture(

@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
@@ -92,7 +93,7 @@ final class LocalLog {
         RaftConfiguration configuration = division.getRaftConf();
         return Stream.of(RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER)
                 .flatMap(role -> configuration.getCurrentPeers(role).stream())
-                .map(peer -> NodeId.of(peer.getId().toString()))
+                .map(RaftIds::nodeId)
                 .collect(Collectors.toSet());
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
@@ -186,7 +187,7 @@ public final class LogIdentity {
     }
 
     private boolean knows(NodeId member, @Nullable RaftPeer address) {
-        if (members.get().stream().anyMatch(peer -> RaftMembership.id(peer).equals(member))) {
+        if (members.get().stream().anyMatch(peer -> RaftIds.nodeId(peer).equals(member))) {
             return true;
         }
         if (address != null && strangers.size() < MAX_STRANGERS) {
@@ -197,7 +198,7 @@ public final class LogIdentity {
 
     private Map<NodeId, RaftPeer> peers() {
         Map<NodeId, RaftPeer> peers = new LinkedHashMap<>(strangers);
-        members.get().forEach(peer -> peers.put(RaftMembership.id(peer), peer));
+        members.get().forEach(peer -> peers.put(RaftIds.nodeId(peer), peer));
         peers.remove(self);
         return peers;
     }
@@ -251,7 +252,7 @@ public final class LogIdentity {
             @Override
             public Set<NodeId> others() {
                 Set<NodeId> all = new TreeSet<>();
-                group.get().forEach(peer -> all.add(RaftMembership.id(peer)));
+                group.get().forEach(peer -> all.add(RaftIds.nodeId(peer)));
                 all.remove(self);
                 return all;
             }

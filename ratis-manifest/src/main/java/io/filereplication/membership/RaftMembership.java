@@ -2,6 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.DataStreamAddresses;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -62,7 +63,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     @Override
     public Set<NodeId> voters() {
-        return peers(RaftPeerRole.FOLLOWER).stream().map(RaftMembership::id).collect(Collectors.toUnmodifiableSet());
+        return peers(RaftPeerRole.FOLLOWER).stream().map(RaftIds::nodeId).collect(Collectors.toUnmodifiableSet());
     }
 
     /** Returns true if the log's committed entries make {@code id} a member. */
@@ -81,8 +82,8 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     private static Set<NodeId> membersOf(RaftConfiguration configuration) {
         Set<NodeId> members = new TreeSet<>();
-        configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> members.add(id(peer)));
-        configuration.getAllPeers(RaftPeerRole.LISTENER).forEach(peer -> members.add(id(peer)));
+        configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> members.add(RaftIds.nodeId(peer)));
+        configuration.getAllPeers(RaftPeerRole.LISTENER).forEach(peer -> members.add(RaftIds.nodeId(peer)));
         return Collections.unmodifiableSet(members);
     }
 
@@ -96,12 +97,12 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         RaftConfiguration configuration = configuration();
         RaftPeer member = configuration == null
                 ? null
-                : configuration.getPeer(RaftPeerId.valueOf(id.value()), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
+                : configuration.getPeer(RaftIds.peerId(id), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
         if (member != null) {
             return where(member);
         }
         RaftPeer expected = guest;
-        return expected != null && id(expected).equals(id) ? expected : null;
+        return expected != null && RaftIds.nodeId(expected).equals(id) ? expected : null;
     }
 
     /** Voters and listeners of the current configuration. */
@@ -121,7 +122,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return members.isEmpty()
                 ? Set.of()
                 : addresses.values().stream()
-                        .map(RaftMembership::id)
+                        .map(RaftIds::nodeId)
                         .filter(id -> !members.contains(id) && !hasWritten.test(id))
                         .collect(Collectors.toCollection(TreeSet::new));
     }
@@ -150,10 +151,6 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
                         .setPriority(member.getPriority())
                         .setStartupRole(member.getStartupRole())
                         .build();
-    }
-
-    static NodeId id(RaftPeer peer) {
-        return NodeId.of(peer.getId().toString());
     }
 
     private @Nullable RaftConfiguration configuration() {

@@ -2,6 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.DataStreamAddresses;
 import java.io.IOException;
 import java.util.Collection;
@@ -56,7 +57,7 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     /** The nodes from which snapshots can be requested. */
     public List<NodeId> others() {
         Map<NodeId, RaftPeer> all = peers();
-        named.forEach(peer -> all.put(id(peer), peer));
+        named.forEach(peer -> all.put(RaftIds.nodeId(peer), peer));
         all.remove(self);
         return List.copyOf(all.keySet());
     }
@@ -69,7 +70,7 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     @Override
     public @Nullable RaftPeer peer(NodeId id) {
         return Stream.concat(addresses.stream(), named.stream())
-                .filter(peer -> id(peer).equals(id))
+                .filter(peer -> RaftIds.nodeId(peer).equals(id))
                 .findFirst()
                 .orElseGet(() -> peers().get(id));
     }
@@ -95,10 +96,6 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     }
 
     private static void add(RaftPeer peer, Map<NodeId, RaftPeer> peers) {
-        peers.put(id(peer), peer);
-    }
-
-    private static NodeId id(RaftPeer peer) {
-        return NodeId.of(peer.getId().toString());
+        peers.put(RaftIds.nodeId(peer), peer);
     }
 }

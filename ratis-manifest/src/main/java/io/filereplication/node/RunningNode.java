@@ -1,5 +1,6 @@
 package io.filereplication.node;
 
+import io.filereplication.log.Closer;
 import io.filereplication.node.command.ControlServer;
 import io.filereplication.node.command.Requests;
 import io.filereplication.node.config.NodeSettings;
@@ -19,8 +20,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -31,16 +30,18 @@ import org.slf4j.LoggerFactory;
 public final class RunningNode implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RunningNode.class);
 
-    private final Deque<AutoCloseable> parts = new ArrayDeque<>();
+    private final Closer parts;
     private Supplier<Optional<RaftHealth.Problem>> raftProblem = Optional::empty;
     private Supplier<Optional<FileReplicationNode.Refusal>> refusal = Optional::empty;
     private @Nullable InetSocketAddress http;
 
-    private RunningNode() {}
+    private RunningNode(NodeSettings settings) {
+        parts = new Closer(settings.self().getId().toString());
+    }
 
     /** Starts everything. On failure nothing stays running. */
     public static RunningNode start(NodeSettings settings) throws CommandFailure {
-        RunningNode running = new RunningNode();
+        RunningNode running = new RunningNode(settings);
         boolean started = false;
         try {
             running.open(settings);
@@ -113,7 +114,7 @@ public final class RunningNode implements AutoCloseable {
         if (readers != null) {
             readers.admitTo(settings.files());
         }
-        FileReplicationNode node = part(FileReplicationNode.newBuilder()
+        FileReplicationNode node = parts.add(FileReplicationNode.newBuilder()
                 .setPeer(settings.self())
                 .setGroup(settings.group())
                 .setAddresses(settings.peers())
@@ -128,21 +129,16 @@ public final class RunningNode implements AutoCloseable {
         node.start();
         raftProblem = node.group()::raftProblem;
         refusal = node::refused;
-        part(ControlServer.listen(settings.socket(), new Requests(node, settings.files())));
+        parts.add(ControlServer.listen(settings.socket(), new Requests(node, settings.files())));
         InetSocketAddress address = settings.http();
         if (address != null) {
-            http = part(HttpEndpoint.open(node, address)).address();
+            http = parts.add(HttpEndpoint.open(node, address)).address();
         }
         LOG.info(
                 "{}: answers commands at {}, HTTP {}",
                 node,
                 settings.socket(),
                 http == null ? "off" : "at " + http.getAddress().getHostAddress() + ":" + http.getPort());
-    }
-
-    private <T extends AutoCloseable> T part(T part) {
-        parts.push(part);
-        return part;
     }
 
     /** The reason why this node cannot work again without a restart; empty if it works or may recover. */
@@ -163,12 +159,6 @@ public final class RunningNode implements AutoCloseable {
     /** Closes everything in the reverse order of the start. Idempotent. */
     @Override
     public synchronized void close() {
-        for (AutoCloseable part = parts.poll(); part != null; part = parts.poll()) {
-            try {
-                part.close();
-            } catch (Exception e) {
-                LOG.warn("{} did not close cleanly", part, e);
-            }
-        }
+        parts.close();
     }
 }

@@ -2,11 +2,11 @@ package io.filereplication.plugin;
 
 import io.filereplication.FileEvents;
 import io.filereplication.FileReplication;
-import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Standing;
@@ -527,7 +527,7 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftGroup members = FileReplicationPlugin.Builder.given("a group: setGroup", group);
             return new Survivor(
                     FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer),
-                    new GroupId(members.getGroupId().getUuid()),
+                    RaftIds.groupId(members.getGroupId()),
                     FileReplicationPlugin.Builder.given("a directory for files: setStorageRoot", storageRoot),
                     FileReplicationPlugin.Builder.given("a directory for Raft: setRaftDirectory", raftDirectory));
         }

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
@@ -282,7 +283,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
 
         /** The server's peer id. */
         public Builder setServerId(RaftPeerId id) {
-            serverId = NodeId.of(id.toString());
+            serverId = RaftIds.nodeId(id);
             return this;
         }
 

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChange.Members;
 import java.io.IOException;
@@ -121,7 +122,7 @@ final class FilteredCopies {
         for (RaftPeer leaving : now.votersNotIn(next)) {
             // The copies of a voter whose address another node has taken are lost already.
             if (next.voters().stream().noneMatch(voter -> voter.getAddress().equals(leaving.getAddress()))) {
-                unharmed.and(excluded(MemberChange.id(leaving), paths));
+                unharmed.and(excluded(RaftIds.nodeId(leaving), paths));
             }
         }
         return unharmed;

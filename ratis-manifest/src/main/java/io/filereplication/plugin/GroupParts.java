@@ -18,6 +18,8 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.WriteQuorum;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.LogEntries;
@@ -79,7 +81,6 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -187,7 +188,7 @@ final class GroupParts implements AutoCloseable {
         this.serving = serving;
         this.onRemoved = onRemoved;
         this.initializing = initializing;
-        GroupId group = new GroupId(settings.group().getUuid());
+        GroupId group = RaftIds.groupId(settings.group());
         NodeId self = node.self();
         String name = self + "-" + settings.group();
         PullerConfig pull = node.settings().pull(group, settings.filter(), latencies);
@@ -290,9 +291,7 @@ final class GroupParts implements AutoCloseable {
                 application.continuations(),
                 InstantSource.system())));
         metrics = closer.add(new GroupMetrics(
-                RaftGroupMemberId.valueOf(RaftPeerId.valueOf(self.value()), settings.group()),
-                this::reading,
-                pullScheduler));
+                RaftGroupMemberId.valueOf(RaftIds.peerId(self), settings.group()), this::reading, pullScheduler));
         status = new LocalStatus(
                 self,
                 settings.group(),
@@ -409,7 +408,7 @@ final class GroupParts implements AutoCloseable {
     /** The members without those that have another history. Their leader would write this node's entries into the wrong log. */
     private List<RaftPeer> ofThisHistory() {
         return members.all().stream()
-                .filter(peer -> !histories.isOther(NodeId.of(peer.getId().toString())))
+                .filter(peer -> !histories.isOther(RaftIds.nodeId(peer)))
                 .toList();
     }
 
@@ -573,7 +572,7 @@ final class GroupParts implements AutoCloseable {
     }
 
     GroupId group() {
-        return new GroupId(settings.group().getUuid());
+        return RaftIds.groupId(settings.group());
     }
 
     /**
@@ -668,12 +667,12 @@ final class GroupParts implements AutoCloseable {
         @Override
         public void prove(RaftPeer outsider) throws IOException, InterruptedException {
             try {
-                if (histories.isOther(NodeId.of(outsider.getId().toString()))) {
+                if (histories.isOther(RaftIds.nodeId(outsider))) {
                     throw new IOException(outsider.getId()
                             + " has the log of another history: move its Raft directory away, and start it again");
                 }
                 members.expect(outsider);
-                fetcher.prove(NodeId.of(outsider.getId().toString()));
+                fetcher.prove(RaftIds.nodeId(outsider));
             } catch (FetchException e) {
                 throw new IOException(
                         e.kind() == FetchException.Kind.AUTHENTICATION

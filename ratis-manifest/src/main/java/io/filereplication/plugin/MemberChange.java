@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.Deadline;
@@ -122,7 +123,7 @@ public final class MemberChange {
         List<NodeId> votersAlsoIn(Members other) {
             return voters.stream()
                     .filter(voter -> other.find(voter.getId()) != null)
-                    .map(MemberChange::id)
+                    .map(RaftIds::nodeId)
                     .toList();
         }
 
@@ -258,10 +259,6 @@ public final class MemberChange {
     private void pause(String reason) throws InterruptedException {
         waiting.accept(reason);
         time.sleep(PAUSE);
-    }
-
-    static NodeId id(RaftPeer peer) {
-        return NodeId.of(peer.getId().toString());
     }
 
     private static String describe(List<NodeId> members, Map<NodeId, String> reasons) {
@@ -431,7 +428,7 @@ public final class MemberChange {
         private String wayOut(List<RaftPeer> leaving, List<NodeId> absent, Map<NodeId, String> reasons) {
             String names = absent.stream().map(NodeId::toString).collect(Collectors.joining(" or "));
             return leaving.stream()
-                            .filter(voter -> !reasons.containsKey(id(voter)))
+                            .filter(voter -> !reasons.containsKey(RaftIds.nodeId(voter)))
                             .map(voter -> ". " + voter.getId() + " works: did you mean " + names + "? Otherwise repair")
                             .findFirst()
                             .orElse(". Repair")

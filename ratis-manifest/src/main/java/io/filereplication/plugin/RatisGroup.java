@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
@@ -176,7 +177,7 @@ final class RatisGroup implements MemberChange.Group {
         if (division != null) {
             division.getCommitInfos()
                     .forEach(info ->
-                            confirmed.put(NodeId.of(info.getServer().getId().toStringUtf8()), info.getCommitIndex()));
+                            confirmed.put(RaftIds.nodeId(info.getServer().getId()), info.getCommitIndex()));
         }
         return confirmed;
     }
@@ -285,7 +286,7 @@ final class RatisGroup implements MemberChange.Group {
                 List<RaftPeerId> members = Stream.concat(present.voters().stream(), present.listeners().stream())
                         .map(RaftPeer::getId)
                         .toList();
-                StagingTimeoutFix.enforce(asking, RaftPeerId.valueOf(leader.value()), members, properties);
+                StagingTimeoutFix.enforce(asking, RaftIds.peerId(leader), members, properties);
             }
             throw e;
         }

@@ -7,6 +7,8 @@ import io.filereplication.client.GroupClient;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.PeerHealth;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.SnapshotMembers;
 import io.filereplication.metrics.SnapshotMetrics;
@@ -153,7 +155,7 @@ final class SnapshotShipping {
             onServer.accept(server);
             NodeId self = node.self();
             String name = self + "-" + group + "-snapshots";
-            GroupId id = new GroupId(group.getUuid());
+            GroupId id = RaftIds.groupId(group);
             Closer closer = new Closer(name);
             boolean isOpen = false;
             try {

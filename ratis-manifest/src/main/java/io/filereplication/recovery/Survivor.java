@@ -9,6 +9,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.FirstSnapshot;
 import io.filereplication.manifest.Manifest;
@@ -309,7 +310,7 @@ public final class Survivor implements AutoCloseable {
     }
 
     private NodeId id() {
-        return NodeId.of(self.getId().toString());
+        return RaftIds.nodeId(self);
     }
 
     /** Unlocks the directories. */

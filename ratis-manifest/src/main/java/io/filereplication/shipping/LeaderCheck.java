@@ -3,6 +3,7 @@ package io.filereplication.shipping;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.snapshot.OfferFilter;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
@@ -62,7 +63,7 @@ public final class LeaderCheck implements OfferFilter {
             return;
         }
         ByteString sender = heartbeat.getServerRequest().getRequestorId();
-        NodeId id = NodeId.of(sender.toStringUtf8());
+        NodeId id = RaftIds.nodeId(sender);
         long commitIndex = -1;
         if (leader != null && leader.is(id, term)) {
             commitIndex = leader.commitIndex();

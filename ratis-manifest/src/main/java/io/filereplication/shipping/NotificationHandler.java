@@ -2,6 +2,7 @@ package io.filereplication.shipping;
 
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.shipping.GateDecision.Situation;
 import io.filereplication.snapshot.SnapshotDownload;
 import java.util.List;
@@ -89,7 +90,7 @@ final class NotificationHandler {
      */
     private boolean verifyDownload(InstallSnapshotRequestProto request) {
         LeaderCheck leader = parts.leader();
-        NodeId sender = NodeId.of(request.getServerRequest().getRequestorId().toStringUtf8());
+        NodeId sender = RaftIds.nodeId(request.getServerRequest().getRequestorId());
         if (!leader.knows(sender, request.getLeaderTerm())) {
             return false;
         }

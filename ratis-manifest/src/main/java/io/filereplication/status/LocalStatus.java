@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.pull.PullNumber;
@@ -133,7 +134,7 @@ public final class LocalStatus {
         return new NodeStatus(
                 self,
                 role(division),
-                leader == null ? null : NodeId.of(leader.toString()),
+                leader == null ? null : RaftIds.nodeId(leader),
                 division == null ? 0 : division.getInfo().getCurrentTerm(),
                 division == null ? -1 : division.getRaftLog().getLastCommittedIndex(),
                 manifest.appliedIndex(),
@@ -198,7 +199,7 @@ public final class LocalStatus {
     private static void add(Collection<RaftPeer> peers, boolean listeners, List<NodeStatus.Member> members) {
         for (RaftPeer peer : peers) {
             members.add(new NodeStatus.Member(
-                    NodeId.of(peer.getId().toString()),
+                    RaftIds.nodeId(peer),
                     Objects.requireNonNullElse(peer.getAddress(), ""),
                     Objects.requireNonNullElse(peer.getDataStreamAddress(), ""),
                     listeners));

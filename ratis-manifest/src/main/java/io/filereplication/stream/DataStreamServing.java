@@ -1,6 +1,7 @@
 package io.filereplication.stream;
 
 import io.filereplication.GroupId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
@@ -72,7 +73,7 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         Message message = request.getMessage();
         boolean ours =
                 message != null && ServerSessions.isOurs(message.getContent().asReadOnlyByteBuffer());
-        FileServer server = servers.get(new GroupId(request.getRaftGroupId().getUuid()));
+        FileServer server = servers.get(RaftIds.groupId(request.getRaftGroupId()));
         if (ours && server != null) {
             return (content, stream) -> respond(() -> transfer(server, content, stream));
         }

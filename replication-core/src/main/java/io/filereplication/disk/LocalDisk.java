@@ -1,6 +1,7 @@
 package io.filereplication.disk;
 
 import io.filereplication.StorageException;
+import io.filereplication.log.Closer;
 import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -280,7 +281,7 @@ public final class LocalDisk implements Disk {
                 seen = seen(path);
             } finally {
                 if (seen == null) {
-                    closeQuietly(channel);
+                    Closer.closeQuietly(channel);
                 }
             }
             return new LocalReader(path, channel, seen.stamp());
@@ -514,15 +515,6 @@ public final class LocalDisk implements Disk {
         return "storage " + root;
     }
 
-    private static void closeQuietly(AutoCloseable file) {
-        try {
-            file.close();
-        } catch (Exception e) {
-            // Nothing is lost: durable data was already fsynced, and fsync reports the same errors.
-            return;
-        }
-    }
-
     private final class LocalReader implements Reader {
         private final Path path;
         private final FileChannel channel;
@@ -550,7 +542,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void close() {
-            closeQuietly(channel);
+            Closer.closeQuietly(channel);
         }
     }
 
@@ -686,8 +678,8 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void close() {
-            closeQuietly(this::endDirect); // the next writer finds a shorter file
-            closeQuietly(channel);
+            Closer.closeQuietly(this::endDirect); // the next writer finds a shorter file
+            Closer.closeQuietly(channel);
         }
     }
 }

@@ -1,6 +1,6 @@
 /**
- * Diagnostic logging for the components of a group, and the formatting of exceptions
- * ({@link io.filereplication.log.Reasons}).
+ * Diagnostic logging for the components of a group, the formatting of exceptions
+ * ({@link io.filereplication.log.Reasons}), and closing that logs its failures ({@link io.filereplication.log.Closer}).
  *
  * <p><b>Place in the flow:</b> cross-cutting. Every component that works for one group on one node has a
  * {@link io.filereplication.log.NodeLog}.

@@ -1,5 +1,6 @@
 package io.filereplication.node.control;
 
+import io.filereplication.log.Closer;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import java.io.IOException;
@@ -77,7 +78,7 @@ public final class ControlSocket {
                     e);
         } finally {
             if (server != null && !listening) {
-                closeQuietly(server);
+                Closer.closeQuietly(server);
             }
         }
     }
@@ -173,7 +174,7 @@ public final class ControlSocket {
                     ExitCode.NO_NODE, "No node answers at " + absolute + " (" + reason(e) + "): " + wayOut, e);
         } finally {
             if (channel != null && connected == null) {
-                closeQuietly(channel);
+                Closer.closeQuietly(channel);
             }
         }
     }
@@ -210,13 +211,5 @@ public final class ControlSocket {
             return failure.getReason();
         }
         return String.valueOf(e.getMessage());
-    }
-
-    private static void closeQuietly(AutoCloseable channel) {
-        try {
-            channel.close();
-        } catch (Exception e) {
-            // The connection is being closed because of an earlier failure, which is already reported.
-        }
     }
 }

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.log;
 
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -6,20 +6,29 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Closes parts that depend on one another, in the reverse order of their creation. Not thread-safe. */
-final class Closer implements AutoCloseable {
+public final class Closer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Closer.class);
 
     private final String owner;
     private final Deque<AutoCloseable> parts = new ArrayDeque<>();
 
     /** {@code owner} is the prefix of log lines about parts that fail to close. */
-    Closer(String owner) {
+    public Closer(String owner) {
         this.owner = owner;
     }
 
-    <T extends AutoCloseable> T add(T part) {
+    public <T extends AutoCloseable> T add(T part) {
         parts.push(part);
         return part;
+    }
+
+    /** Closes something whose failure to close has no consequence, for example after another failure that is reported. */
+    public static void closeQuietly(AutoCloseable part) {
+        try {
+            part.close();
+        } catch (Exception e) {
+            LOG.debug("{} did not close cleanly", part, e);
+        }
     }
 
     /** Closes all parts, even if some of them throw. Idempotent. */

@@ -1,0 +1,9 @@
+/**
+ * Converts between the ids of Ratis and those of the core, which does not use Ratis.
+ *
+ * <p><b>Place in the flow:</b> below every other package of this module.
+ */
+@NullMarked
+package io.filereplication.ids;
+
+import org.jspecify.annotations.NullMarked;
