@@ -8,6 +8,7 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.BandwidthLimits;
@@ -93,7 +94,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * server refuses such a group. If it finds one on its disk while it starts, it logs an error and does not serve that group.
      *
      * <p>After {@link Builder#shipSnapshots}, the server's {@code getDivision(id).getStateMachine()} returns an object of this plugin.
-     * Keep a reference to your own.
+     * {@link #unwrap} returns your own.
      */
     public StateMachine.Registry registry(StateMachine.Registry others) {
         return group -> {
@@ -104,6 +105,24 @@ public final class FileReplicationPlugin implements AutoCloseable {
             StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
             return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
         };
+    }
+
+    /**
+     * Like {@link #registry(StateMachine.Registry)}, for a server with one group:
+     * {@code RaftServer.newBuilder().setStateMachine(plugin.wrap(groupId, own))}. Call it once for each server.
+     */
+    public StateMachine wrap(RaftGroupId group, StateMachine own) {
+        Objects.requireNonNull(group, "group");
+        Objects.requireNonNull(own, "own");
+        return registry(id -> own).apply(group);
+    }
+
+    /**
+     * Returns the application's state machine inside the plugin's, and any other state machine as it is:
+     * {@code (MyStateMachine) FileReplicationPlugin.unwrap(division.getStateMachine())}.
+     */
+    public static StateMachine unwrap(StateMachine machine) {
+        return machine instanceof ShippedStateMachine shipped ? shipped.own() : machine;
     }
 
     private StateMachine shipped(RaftGroupId group, StateMachine own, @Nullable GroupParts parts) {
@@ -342,10 +361,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Sends the snapshots of all state machines of the server as files, instead of Ratis's stream of chunks: from any member, only
          * the files that are missing, and without the leader's heap. The state machines stay as they are. They keep the files of
-         * their snapshots below {@code sm/}, name them in {@code getLatestSnapshot()}, and load them in {@code reinitialize()}.
+         * their snapshots below {@code sm/} or {@code getSnapshotDir()}, name them in {@code getLatestSnapshot()}, and load them in
+         * {@code reinitialize()}.
          *
          * <p>{@link #build()} then switches off {@code raft.server.log.appender.install.snapshot.enabled}. All members must ship
          * snapshots, or none: members with different settings refuse each other's snapshots until they agree.
+         *
+         * <p>If the application switches that setting off itself, each state machine that implements
+         * {@code notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning.
          */
         public Builder shipSnapshots() {
             shipsSnapshots = true;
@@ -395,7 +418,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     shared.answering());
             GroupTable opened = new GroupTable(shared, serving);
             SnapshotShipping shipping =
-                    shipsSnapshots ? new SnapshotShipping(shared, serving, opened::serverKnown) : null;
+                    shipsSnapshots ? new SnapshotShipping(shared, same, serving, opened::serverKnown) : null;
             InstallSettingMismatch mismatch = new InstallSettingMismatch(
                     RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(ofServer),
                     opened::server,

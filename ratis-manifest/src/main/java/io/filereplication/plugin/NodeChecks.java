@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.workaround.AppendEntriesFix;
 import java.io.File;
 import java.io.IOException;
@@ -145,7 +146,7 @@ final class NodeChecks {
                     + properties.get(RaftConfigKeys.Rpc.TYPE_KEY) + "', but shipSnapshots() works only with "
                     + SupportedRpcType.GRPC + ": leave the setting out, or do not call shipSnapshots()");
         }
-        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+        OwnTransfer.switchOffRatis(properties);
     }
 
     private static boolean hasGroups(Path raftDirectory) {

@@ -16,6 +16,7 @@ import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.serve.FileServer;
 import io.filereplication.shipping.Histories;
 import io.filereplication.shipping.LeaderCheck;
+import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
@@ -44,13 +45,18 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Brings the snapshots of all state machines of a server to its other members. Thread-safe. */
 final class SnapshotShipping {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotShipping.class);
+
     /** Parallel tasks of one group: the download, and the hashing of new snapshots. */
     private static final int MAX_WORKERS = SnapshotDownload.WORKERS + 1;
 
     private final SharedParts node;
+    private final RaftProperties applications;
     private final SharedThreads threads;
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
@@ -59,17 +65,34 @@ final class SnapshotShipping {
     /**
      * Creates an object without groups.
      *
+     * @param applications the application's own properties, which it may change until it builds the server
      * @param onServer is called when the server opens a group
      */
-    SnapshotShipping(SharedParts node, DataStreamServing serving, Consumer<RaftServer> onServer) {
+    SnapshotShipping(
+            SharedParts node, RaftProperties applications, DataStreamServing serving, Consumer<RaftServer> onServer) {
         this.node = node;
+        this.applications = applications;
         this.threads = new SharedThreads(node.self() + "-snapshots");
         this.serving = serving;
         this.onServer = onServer;
     }
 
-    /** Returns a state machine for Ratis that ships the snapshots of {@code own}. {@code replicated} is null for a group without files. */
+    /**
+     * Returns a state machine for Ratis that ships the snapshots of {@code own}, or {@code own} itself if it has a transfer of its own.
+     * {@code replicated} is null for a group without files.
+     */
     StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
+        if (OwnTransfer.isInCharge(own, applications)) {
+            LOG.warn(
+                    "{}: shipSnapshots() leaves the snapshots of {} to {}, because the application has set {} to false and"
+                            + " implements notifyInstallSnapshotFromLeader. If the files of getLatestSnapshot() are the complete"
+                            + " state, leave that setting out, and the plugin transfers them",
+                    node.self(),
+                    id,
+                    own.getClass().getName(),
+                    RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY);
+            return own;
+        }
         Group group = new Group(id, own, replicated);
         groups.put(id, group);
         return group.machine;

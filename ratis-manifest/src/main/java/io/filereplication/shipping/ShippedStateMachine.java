@@ -67,6 +67,11 @@ public final class ShippedStateMachine
         this.entriesPerSnapshot = entriesPerSnapshot;
     }
 
+    /** The application's state machine. */
+    public StateMachine own() {
+        return own;
+    }
+
     private Opened opened() {
         Opened now = opened;
         if (now == null) {
@@ -77,6 +82,10 @@ public final class ShippedStateMachine
 
     @Override
     public void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) throws IOException {
+        if (!id.equals(group)) {
+            throw new IOException("The state machine was wrapped for " + group + ", but the server uses it for " + id
+                    + ": pass that id to wrap(), or use setStateMachineRegistry(plugin.registry(...))");
+        }
         Path root = storage.getStorageDir().getRoot().toPath();
         Path directory = root.resolve(FilePath.RESERVED_SEGMENT);
         if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
