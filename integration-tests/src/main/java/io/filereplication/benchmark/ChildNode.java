@@ -22,7 +22,7 @@ final class ChildNode {
      *
      * @param home the node's directory, which is created
      * @param peer {@code id,raft-port,stream-port}
-     * @param founders the group's first members in the same form. Empty if the node joins later
+     * @param founders the group's initial members in the same form. Empty if the node joins later
      */
     ChildNode(Workspace workspace, Path home, Path secret, String peer, List<String> founders) throws IOException {
         this(workspace, Files.createDirectories(home), peer, arguments(home, secret, peer, founders));

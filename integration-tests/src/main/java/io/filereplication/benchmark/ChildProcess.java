@@ -11,10 +11,10 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * A process with the benchmark's class path that answers each line of input with one line. Not thread-safe.
+ * A process with the benchmark's class path that replies to each line of input with one line. Not thread-safe.
  */
 final class ChildProcess {
-    /** Prefix of an answer. The JVM may print other lines. */
+    /** Prefix of a reply. The JVM may print other lines. */
     private static final String ANSWER = "= ";
 
     private final Workspace workspace;
@@ -34,7 +34,10 @@ final class ChildProcess {
         this.answers = process.inputReader(StandardCharsets.UTF_8);
     }
 
-    /** Sends a question and returns the answer. If there is no answer or it is an error, throws an exception with the process's log. */
+    /**
+     * Sends a request and returns the reply. If the reply is missing or an error, throws an exception with the
+     * process's log.
+     */
     String ask(String question) throws IOException {
         questions.write(question + "\n");
         questions.flush();
@@ -62,13 +65,13 @@ final class ChildProcess {
         workspace.end(process);
     }
 
-    /** Answers one question, which is split into words. */
+    /** Handles one request, which is split into words. */
     @FunctionalInterface
     interface Answerer {
         String answer(List<String> words) throws Exception;
     }
 
-    /** Runs in the child process. Answers each line of standard input on {@code answers} until the input ends. */
+    /** Runs in the child process. Replies to each line of standard input until the input ends. */
     static void serve(PrintStream answers, Answerer answerer) throws IOException {
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {

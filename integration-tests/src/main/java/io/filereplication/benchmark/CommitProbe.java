@@ -8,8 +8,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Measures the latency of commits. Submits log entries that change nothing at fixed times, even if earlier ones have no answer yet. Each
- * latency counts from the planned time. Uses one thread until {@link #end}.
+ * Measures the latency of commits. Submits log entries that change nothing at fixed times, even if earlier ones are not
+ * committed yet. Each latency counts from the planned time. Uses one thread until {@link #end}.
  */
 final class CommitProbe {
     private static final int MAX_COMMITS = 1_000_000;
@@ -62,7 +62,7 @@ final class CommitProbe {
         }
     }
 
-    /** Stops submitting and waits for all answers. */
+    /** Stops submitting and waits for all replies. */
     Latencies end() throws InterruptedException {
         ended = true;
         thread.join();

@@ -28,7 +28,7 @@ final class CommitsDuringCatchUp {
 
     private record Commits(CommitProbe.Latencies idle, CommitProbe.Latencies busy) {}
 
-    /** On a disk, the Raft logs share it with the files. */
+    /** With {@code isOnDisk}, the Raft logs share the disk with the files. */
     void run(boolean isOnDisk) throws Exception {
         Path directory = isOnDisk ? workspace.onDisk("commits") : workspace.inMemory("commits");
         String commit = isOnDisk ? "commit_disk" : "commit";

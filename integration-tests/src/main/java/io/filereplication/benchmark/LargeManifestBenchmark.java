@@ -103,7 +103,7 @@ final class LargeManifestBenchmark {
                 directory.resolve(name + ".log"));
     }
 
-    /** One node: {@code DIRECTORY SELF FILES}. Answers {@code count}, {@code heap}, and the {@link NodeCommands}. */
+    /** One node: {@code DIRECTORY SELF FILES}. Handles {@code count}, {@code heap}, and the {@link NodeCommands}. */
     public static void main(String[] args) throws Exception {
         PrintStream answers = System.out;
         System.setOut(System.err);

@@ -5,9 +5,9 @@ import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The benchmark {@code latency}: puts files of 4 KiB on an idle cluster of three nodes. Measures the time until the put returns, and the time
- * until all other nodes have published the file. For comparison, measures a commit of a bare counter. Puts alternate between a majority of
- * copies and one copy.
+ * The benchmark {@code latency}: puts files of 4 KiB on an idle cluster of three nodes. Measures the time until the put
+ * returns, and the time until all other nodes have published the file. For comparison, measures a commit of a bare
+ * counter. Puts alternate between a quorum of copies and one copy.
  */
 final class LatencyBenchmark {
     private static final int NODES = 3;
@@ -26,7 +26,10 @@ final class LatencyBenchmark {
         this.quick = quick;
     }
 
-    /** Latencies of one run in milliseconds: published on all nodes, counter committed, put with a majority, put with one copy. */
+    /**
+     * Latencies of one run in milliseconds: published on all nodes, counter committed, put with a quorum, put with one
+     * copy.
+     */
     private record Latencies(
             double published50,
             double published99,

@@ -3,7 +3,10 @@ package io.filereplication.benchmark;
 import java.lang.management.ManagementFactory;
 import java.util.concurrent.TimeUnit;
 
-/** Measures how far the heap in use grows, without garbage. Collects garbage several times a second, so no time is measured meanwhile. */
+/**
+ * Measures the growth of the live heap. Forces a collection several times a second, so no duration may be measured
+ * meanwhile.
+ */
 final class LiveHeap implements AutoCloseable {
     private static final long INTERVAL_MILLIS = 200;
 

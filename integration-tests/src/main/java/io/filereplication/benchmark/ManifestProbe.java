@@ -18,7 +18,7 @@ import java.util.Locale;
  *   <li>{@code heap COUNT}: bytes of heap for each entry
  *   <li>{@code save COUNT FILE}: writes a snapshot and prints nothing
  *   <li>{@code load COUNT FILE}: milliseconds from the start of the main method until the manifest is loaded from a snapshot and has
- *       answered a read
+ *       served a read
  *   <li>{@code delay COUNT DIRECTORY SNAPSHOTS}: for each snapshot, p99 and maximum of the apply delay and the time to write the
  *       snapshot, in milliseconds
  * </ul>

@@ -22,7 +22,7 @@ import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The commands of {@link NodeMain}, with their answers:
+ * The commands of {@link NodeMain}, with their replies:
  *
  * <pre>
  *   leader                 true if this node is the leader, or false
@@ -30,12 +30,12 @@ import org.jspecify.annotations.Nullable;
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
- *   published COUNT        waits until COUNT files were published on this node since the last question: time of the last one
+ *   published COUNT        waits until COUNT files were published on this node since the last call: time of the last one
  *   forget                 resets the count of published files
  *   pause, resume          pauses or resumes pulling: time
  *   members PEER ...       changes the group's members: time of the request
  *   commits RATE, end      begins or ends commits: p50, p99 and maximum in milliseconds, and the number of commits
- *   memory                 peak bytes of direct memory and of heap since the last question
+ *   memory                 peak bytes of direct memory and of heap since the last call
  * </pre>
  *
  * <p>Times are {@link System#nanoTime()}. On Linux, all processes share this clock.

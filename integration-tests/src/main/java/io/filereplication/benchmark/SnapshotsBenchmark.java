@@ -181,7 +181,10 @@ final class SnapshotsBenchmark {
         }
     }
 
-    /** Starts the leader. With the plugin, waits until it has hashed its snapshot, as it does long before a member asks. */
+    /**
+     * Starts the leader. With the plugin, waits until it has hashed its snapshot, as it does long before a member needs
+     * it.
+     */
     private Server leader(boolean ships) throws Exception {
         Server leader = new Server(leaderHome, leaderPeer, ships);
         await("a leader", () -> Boolean.parseBoolean(leader.ask("leader")));
@@ -220,7 +223,7 @@ final class SnapshotsBenchmark {
                     .mapToLong(file -> file.toFile().length())
                     .sum();
         } catch (UncheckedIOException e) {
-            return 0; // A file has just got another name.
+            return 0; // A file was renamed during the walk.
         }
     }
 

@@ -159,7 +159,10 @@ final class StoreMain {
         return directory.resolve("raft").resolve(GROUP.getUuid().toString());
     }
 
-    /** Creates the Raft directory of a group in term 1, because Ratis would empty one that is not formatted. Returns the directory for snapshots. */
+    /**
+     * Creates the Raft directory of a group in term 1, because Ratis would empty an unformatted directory. Returns the
+     * directory for snapshots.
+     */
     static Path format(Path group) throws IOException {
         Files.writeString(
                 Files.createDirectories(group.resolve("current")).resolve("raft-meta"), "term=1\nvotedFor=\n");

@@ -48,8 +48,9 @@ record Taken(double seconds, double cpuSeconds) {
     }
 
     /**
-     * Uses {@code bytes} of memory and frees them again, so that the measured task gets them at once. A virtual machine returns free memory to
-     * its host after about two seconds. To get it back can take longer than the transfer itself, and any run may be the one that waits.
+     * Touches {@code bytes} of memory and frees them again, so that the measured task gets them at once. A virtual
+     * machine returns free memory to its host after about two seconds. Faulting it in again can take longer than the
+     * transfer itself, and would hit a random run.
      */
     private static void takeMemory(long bytes) throws IOException {
         if (!Files.isWritable(Workspace.TMPFS)) {

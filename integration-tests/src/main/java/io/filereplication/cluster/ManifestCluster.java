@@ -93,7 +93,7 @@ public final class ManifestCluster implements AutoCloseable {
         return node(number).stateMachine(group).manifest();
     }
 
-    /** The group with its first members. */
+    /** The group with its initial members. */
     public RaftGroup raftGroup() {
         return RaftGroup.valueOf(RaftGroupId.valueOf(group.value()), founders);
     }

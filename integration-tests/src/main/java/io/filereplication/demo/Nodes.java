@@ -20,7 +20,7 @@ import java.util.stream.Stream;
  * #close} ends the processes and deletes the directory. Not thread-safe, except {@link #close}.
  */
 final class Nodes implements AutoCloseable {
-    /** Longest wait for a command, and for a healthy cluster. */
+    /** Timeout of a command, and of the wait for a healthy cluster. */
     private static final Duration PATIENCE = Duration.ofMinutes(3);
 
     private static final int SHOWN_LOG_LINES = 15;
@@ -57,7 +57,7 @@ final class Nodes implements AutoCloseable {
         return directory.resolve(id).resolve("files");
     }
 
-    /** Starts the first members of the cluster, and waits until the cluster is healthy. */
+    /** Bootstraps the cluster, and waits until the cluster is healthy. */
     void startAll(List<String> ids) throws IOException, InterruptedException {
         run("secret", "generate", directory.resolve("secret").toString());
         List<String> peers = new ArrayList<>();

@@ -16,11 +16,11 @@ import org.apache.ratis.util.TimeDuration;
 import picocli.CommandLine.TypeConversionException;
 
 /**
- * Refuses command line arguments that Java could not read.
+ * Rejects command line arguments that Java could not decode.
  *
- * <p>Java decodes arguments with the charset of the locale. Without a UTF-8 locale, as in most cron jobs, each byte beyond ASCII
- * becomes U+FFFD, so {@code sensor-ä} and {@code sensor-ö} would be the same name. Under a UTF-8 locale the same happens to names
- * that are not valid UTF-8.
+ * <p>Java decodes arguments with the charset of the locale. Without a UTF-8 locale, as in most cron jobs, each byte
+ * beyond ASCII becomes U+FFFD, so {@code sensor-ä} and {@code sensor-ö} would be the same name. Under a UTF-8 locale
+ * the same happens to names that are not valid UTF-8.
  */
 final class Arguments {
     private static final Path COMMAND_LINE = Path.of("/proc/self/cmdline");

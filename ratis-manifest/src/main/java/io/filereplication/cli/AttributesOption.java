@@ -16,7 +16,7 @@ final class AttributesOption {
             description = "An attribute of the files, for applications; can be repeated.")
     private List<String> given = new ArrayList<>();
 
-    /** Returns the attributes by name. Refuses a name with two values. */
+    /** Returns the attributes by name. Rejects a name with two values. */
     Map<String, String> all() throws CommandFailure {
         Map<String, String> attributes = new LinkedHashMap<>();
         for (String each : given) {

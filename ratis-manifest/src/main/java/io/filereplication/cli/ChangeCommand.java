@@ -79,7 +79,10 @@ final class ChangeCommand extends ControlCommand {
         return commit.run(this);
     }
 
-    /** Returns the place of the first '=' after the name of a file. Names such as {@code year=2026/part} contain others. */
+    /**
+     * Returns the index of the '=' that follows the source file. Names such as {@code year=2026/part} contain further
+     * ones.
+     */
     private static int afterSource(String put) throws CommandFailure {
         int first = put.indexOf('=');
         requireNames(put, first, "--put");

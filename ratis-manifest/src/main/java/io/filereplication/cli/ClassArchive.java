@@ -12,8 +12,8 @@ import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 
 /**
- * Uses the classes that most commands need. {@code bin/fr} runs this once for each build of Java, with an option that writes all used
- * classes into an archive, from which later commands load them faster.
+ * The training run for class data sharing (CDS): loads the classes that most commands need. {@code bin/fr} runs it once
+ * for each JDK, and later commands start faster from the archive.
  */
 final class ClassArchive {
     private ClassArchive() {}

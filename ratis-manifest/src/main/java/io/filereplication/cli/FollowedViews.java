@@ -34,7 +34,7 @@ final class FollowedViews {
     private static final String VIEW = "view-";
     private static final String FOLLOWED = ".followed";
     private static final long SAVE_MILLIS = 10_000;
-    /** Estimated duration of a start. So time also passes for a command that always ends soon. */
+    /** Estimated duration of a start. Adding it lets the count grow even if each run is short. */
     private static final long START_MILLIS = 1_000;
 
     private final Path directory;
@@ -105,7 +105,9 @@ final class FollowedViews {
         }
     }
 
-    /** Deletes the views that were replaced more than an hour ago, but never the one to which {@code current} leads. */
+    /**
+     * Deletes the views that were replaced more than an hour ago, but never the one to which {@code current} points.
+     */
     void deleteOld() throws IOException {
         Path current = Files.isSymbolicLink(current()) ? Files.readSymbolicLink(current()) : current();
         long now = now();

@@ -85,14 +85,14 @@ public final class Main {
         boolean verbose = List.of(args).contains("--verbose");
         set("defaultLogLevel", verbose ? "debug" : node ? "info" : "off");
         if (!verbose && !node) {
-            return; // the rest takes a tenth of a command's time
+            return; // the rest would take a tenth of a command's run time
         }
         set("log.org.apache.ratis", verbose ? "info" : "warn");
         // These loggers report each failed connection attempt with a stack trace, and each failed proposal with its
         // bytes, even if only the leader has changed. Both are retried, and our own code reports the final result.
         set("log.org.apache.ratis.netty.client.NettyClientStreamRpc", verbose ? "info" : "off");
         set("log.org.apache.ratis.client.impl.OrderedAsync", verbose ? "info" : "off");
-        // This one warns when a client stops waiting for a slow answer, which is retried too.
+        // This one warns when a client stops waiting for a slow reply, which is retried too.
         set("log.org.apache.ratis.grpc.server.GrpcClientProtocolService", verbose ? "info" : "error");
         if (!verbose) {
             // gRPC warns of each failed lookup of a name, with a stack trace. Ratis reports the same failure in one
@@ -118,7 +118,10 @@ public final class Main {
         return commandLine(streams, args).execute(args);
     }
 
-    /** Has only the command that {@code args} name, or all if they name none. To describe all commands takes half of a command's time. */
+    /**
+     * Builds the parser with only the command that {@code args} name, or with all if they name none. Building all
+     * commands takes half of a command's run time.
+     */
     static CommandLine commandLine(Streams streams, String... args) {
         Map<String, Supplier<Object>> commands = new LinkedHashMap<>();
         commands.put("node", () -> new NodeCommand(streams));

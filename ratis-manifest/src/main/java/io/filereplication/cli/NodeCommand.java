@@ -52,7 +52,9 @@ final class NodeCommand implements Callable<Integer> {
         return ExitCode.OK.number();
     }
 
-    /** Runs a node until it is told to stop. Then returns null. Returns other settings if the node must join with them. */
+    /**
+     * Runs a node. Returns null after a termination signal, or the settings with which the node must join its group.
+     */
     private @Nullable NodeSettings run(NodeSettings settings) throws CommandFailure, InterruptedException {
         Optional<FileReplicationNode.Refusal> refusal = serve(settings);
         if (refusal.isEmpty()) {
@@ -69,7 +71,10 @@ final class NodeCommand implements Callable<Integer> {
         return next;
     }
 
-    /** Runs a node until it is told to stop, or stays out of its group. The node is closed on return. */
+    /**
+     * Runs a node until a termination signal, or until the node must stay out of its group. The node is closed on
+     * return.
+     */
     private Optional<FileReplicationNode.Refusal> serve(NodeSettings settings)
             throws CommandFailure, InterruptedException {
         try (RunningNode node = RunningNode.start(settings)) {

@@ -15,14 +15,14 @@ final class Parts {
     /** Bytes of a file in a log entry, besides its path and its attributes. */
     private static final long FIXED_BYTES = 100;
 
-    /** If one change is not enough, small ones lose less when the command is interrupted. */
+    /** Limits of each part if one change is not enough. Small parts lose less work when the command is interrupted. */
     private static final int PART_FILES = 1_000;
 
     private static final long PART_SIZE_BYTES = 1L << 30;
 
     private Parts() {}
 
-    /** The numbers of a file that count. */
+    /** The properties of a file that count against these limits. */
     record Weight(String path, Map<String, String> attributes, long sizeBytes) {
         private long entryBytes() {
             long bytes = FIXED_BYTES + path.getBytes(StandardCharsets.UTF_8).length;

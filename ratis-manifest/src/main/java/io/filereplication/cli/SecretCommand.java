@@ -62,7 +62,7 @@ final class SecretCommand {
             byte[] secret = new byte[ClusterSecrets.MIN_SECRET_BYTES];
             new SecureRandom().nextBytes(secret);
             try {
-                // Refuses an id that a node would refuse.
+                // Rejects an id that a node would reject.
                 ClusterSecrets accepted = ClusterSecrets.of(id, secret);
                 String line = id + ":" + Base64.getEncoder().encodeToString(secret) + "\n";
                 if (file == null) {

@@ -39,7 +39,7 @@ final class SettingsOptions {
 
     /** The settings from the options below. */
     private final Map<String, String> given = new LinkedHashMap<>();
-    /** Those of them that are paths. Relative ones start at the working directory. */
+    /** The options that are paths. Relative paths start at the working directory. */
     private final Map<String, String> givenPaths = new LinkedHashMap<>();
 
     @Option(

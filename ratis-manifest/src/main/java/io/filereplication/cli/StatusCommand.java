@@ -73,7 +73,10 @@ final class StatusCommand extends ControlCommand {
         return ExitCode.OK.number();
     }
 
-    /** Asks again until all members have applied what is committed now, or the time is over. A member that makes no progress then becomes visible. */
+    /**
+     * Polls until all members have applied the present commit index, or until the timeout. A member that makes no
+     * progress is then reported.
+     */
     private GroupStatus askUntilApplied() throws CommandFailure, InterruptedException {
         long end = System.nanoTime() + timeout.toNanos();
         GroupStatus group = ask(-1);
@@ -85,7 +88,7 @@ final class StatusCommand extends ControlCommand {
         return group;
     }
 
-    /** Asks again. If the node does not answer, the watch continues, because the user may be waiting for the node to come back. */
+    /** Polls again. The watch continues if the node is unreachable, because the user may be waiting for its restart. */
     private GroupStatus lookAgain(GroupStatus before) {
         try {
             GroupStatus group = ask(before.committedIndex());

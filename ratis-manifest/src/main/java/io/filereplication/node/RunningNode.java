@@ -48,7 +48,7 @@ public final class RunningNode implements AutoCloseable {
             started = true;
             return running;
         } catch (IllegalArgumentException e) {
-            // A name server can be late after a boot, so a restart may help.
+            // DNS may be unavailable just after a boot, so a restart may help.
             boolean mayPass = e.getCause() instanceof UnknownHostException;
             throw new CommandFailure(mayPass ? ExitCode.FAILED : ExitCode.USAGE, String.valueOf(e.getMessage()), e);
         } catch (AccessDeniedException e) {
@@ -146,7 +146,7 @@ public final class RunningNode implements AutoCloseable {
         return raftProblem.get().filter(RaftHealth.Problem::needsRestart).map(RaftHealth.Problem::sentence);
     }
 
-    /** The reason why this node takes part in nothing, and a restart does not help; empty if it takes part. */
+    /** The reason why this node stays out of its group even after a restart; empty if it takes part. */
     public Optional<FileReplicationNode.Refusal> refusal() {
         return refusal.get();
     }

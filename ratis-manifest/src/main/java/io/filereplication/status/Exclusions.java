@@ -20,11 +20,11 @@ import java.util.function.Predicate;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * Finds the registered files that a member lacks because of its filter. The member's status does not show them: a member is caught
- * up when it has the files that it wants. Not for programs.
+ * Finds the registered files that a member lacks because of its filter. The member's status does not show them: a
+ * member is caught up when it has the files that it wants. Not for programs.
  *
- * <p>Builds up to 0.2.0 do not tell if they have a filter. They get one request for each file, and a file of which they have no
- * copy counts as excluded.
+ * <p>Builds up to 0.2.0 do not report whether they have a filter. They get one request for each file, and a file of
+ * which they have no copy counts as excluded.
  *
  * <p>Thread-safe. Blocks for at most two timeouts.
  */
@@ -41,7 +41,7 @@ public final class Exclusions {
         this.timeout = timeout;
     }
 
-    /** Returns true if {@code member} says that it has no filter. */
+    /** Returns true if {@code member} reports that it has no filter. */
     public boolean wantsAll(NodeId member) throws IOException, InterruptedException {
         return request(member, List.of()).getExcluded().getWantsAll();
     }

@@ -7,7 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
-/** The answers of all members to one question about their status, compared with each other. Immutable. */
+/** The status replies of all members, compared with each other. Immutable. */
 public final class GroupOverview {
     private final Map<NodeId, NodeStatus> nodes = new LinkedHashMap<>();
     private final Map<NodeId, String> silent = new LinkedHashMap<>();
@@ -16,7 +16,7 @@ public final class GroupOverview {
     private final long committed;
 
     /**
-     * Compares {@code answers}.
+     * Compares the members' replies.
      *
      * @param strangers members whose logs have another history, so that their log indexes mean nothing here
      * @param due a log index that every member should have applied by now, or -1
@@ -38,12 +38,12 @@ public final class GroupOverview {
                 .orElse(-1);
     }
 
-    /** The members that answered, in the order of the answers. */
+    /** The members that replied, in the order of the map given to the constructor. */
     public Map<NodeId, NodeStatus> nodes() {
         return Collections.unmodifiableMap(nodes);
     }
 
-    /** The members that did not answer, with the reasons. */
+    /** The members that did not reply, with the reasons. */
     public Map<NodeId, String> silent() {
         return Collections.unmodifiableMap(silent);
     }
@@ -58,7 +58,7 @@ public final class GroupOverview {
         return committed;
     }
 
-    /** Returns true if every member that answers has applied the log up to {@code index}. */
+    /** Returns true if every member that replied has applied the log up to {@code index}. */
     public boolean hasApplied(long index) {
         return nodes.values().stream().allMatch(node -> isStranger(node.id()) || node.appliedIndex() >= index);
     }
@@ -68,7 +68,7 @@ public final class GroupOverview {
         return isStranger(node.id()) ? 0 : Math.max(0, committed - node.appliedIndex());
     }
 
-    /** A sentence without its subject if the node has not applied what it should have applied by now. */
+    /** Describes the node's lag if it has not applied the due index. The caller puts the node's id in front. */
     public Optional<String> late(NodeStatus node) {
         return isStranger(node.id()) || node.appliedIndex() >= due
                 ? Optional.empty()

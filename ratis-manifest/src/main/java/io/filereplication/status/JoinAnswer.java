@@ -1,12 +1,12 @@
 package io.filereplication.status;
 
 /**
- * A member's answer to a node that wants to join.
+ * A member's reply to a join request.
  *
- * @param state a part of a sentence for people, such as {@code waiting for the leader}; empty if the member cannot add nodes
- * @param isWorking true while the member works on the request. False: ask another member, or this one again
+ * @param state a phrase for operators, such as {@code waiting for the leader}; empty if the member cannot add nodes
+ * @param isWorking true while the member handles the request. If false, send the request again, to any member
  */
 public record JoinAnswer(String state, boolean isWorking) {
-    /** The answer of a build that does not add nodes by itself. */
+    /** The reply of a build that does not handle join requests. */
     public static final JoinAnswer NONE = new JoinAnswer("", false);
 }

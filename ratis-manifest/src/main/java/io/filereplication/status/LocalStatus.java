@@ -33,7 +33,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** Reports the status of this node. Thread-safe. Answers from memory, without I/O, so any thread of Ratis may call it. */
+/** Reports the status of this node. Thread-safe. Reads only memory, so any thread of Ratis may call it. */
 public final class LocalStatus {
     private final NodeId self;
     private final RaftGroupId group;
@@ -84,14 +84,15 @@ public final class LocalStatus {
         replaced = true;
     }
 
-    /** Adds the problems that another part of this node knows, one sentence each. */
+    /** Adds the problems of another component to the status, one sentence each. */
     public void alsoReport(Supplier<List<String>> problems) {
         more = problems;
     }
 
     /**
-     * Answers a question of another member. Returns nothing if {@code question} is not such a question. The answer is empty if the
-     * question is of a newer build. {@code log} and {@code joins} respond to the requests about membership, and must not block.
+     * Handles a status request of another member. Returns nothing if the bytes are no status request, and an empty
+     * reply to a request that only a newer build knows. {@code log} and {@code joins} handle the requests about
+     * membership, and must not block.
      */
     public Optional<ByteString> answer(
             ByteString question, Function<NodeId, MemberLog> log, Function<RaftPeer, JoinAnswer> joins) {
@@ -140,7 +141,7 @@ public final class LocalStatus {
                 manifest.appliedIndex(),
                 manifest.count(),
                 manifest.bytes(),
-                // The puller learns of Raft's problems only within a second.
+                // The puller polls Raft's health only once a second.
                 puller.fullyCaughtUp() && raft.problem().isEmpty(),
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),

@@ -7,19 +7,19 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A member's answer to a question about its Raft log.
+ * A member's description of its Raft log.
  *
  * @param id the member
  * @param isBegun true if the log has entries
- * @param history the id of the log's history; empty: the log has none yet; null: the member cannot tell
+ * @param history the id of the log's history; empty if the log has none yet; null if the member does not know
  * @param nextHistory the history that the log has if its last entries are committed; empty if it has a history
  * @param members the voters and listeners in the member's Raft configuration
  * @param hasLeader true if the member knows a leader
- * @param hasAsker true if the node that asks has written to this log. A member that does not know yet answers true, and that it knows
- *     no leader. Older builds answer false
- * @param askerIndex an index that the log of the node that asks is known to have had, or -1
+ * @param hasAsker true if the requester has written to this log. A member that does not know yet reports true, and no
+ *     leader. Older builds report false
+ * @param askerIndex an index that the requester's log is known to have had, or -1
  * @param abstains true if the member may have lost log entries, and must not get votes
- * @param commits the first and the last committed entry of each recent term; none of older builds
+ * @param commits the first and the last committed entry of each recent term; empty from older builds
  */
 public record MemberLog(
         NodeId id,
@@ -71,7 +71,7 @@ public record MemberLog(
         return history == null || history.equals(own) || nextHistory.equals(own);
     }
 
-    /** Returns true if entries of another history than {@code own} are committed in this log. */
+    /** Returns true if this log has committed entries of a history other than {@code own}. */
     public boolean hasOther(String own) {
         return history != null && !history.isEmpty() && !history.equals(own);
     }

@@ -5,11 +5,11 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
-/** Sends a question to one member of the group and returns the answer. Thread-safe. */
+/** Sends a request to one member of the group and returns the reply. Thread-safe. */
 public interface MemberTransport {
     /** The other current members of the group. */
     Set<NodeId> others();
 
-    /** Asks once. Does not block. The future may never complete. */
+    /** Sends the request once, without retries. Does not block. The future may never complete. */
     CompletableFuture<ByteString> ask(NodeId member, ByteString question);
 }

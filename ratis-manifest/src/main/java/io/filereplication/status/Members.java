@@ -15,7 +15,10 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
-/** Asks this node and all other members of the group for their status. Thread-safe. Never blocks. Each result is complete within the given time. */
+/**
+ * Collects the status of this node and of all other members. Thread-safe. Never blocks. Each future completes within
+ * the given timeout.
+ */
 public final class Members {
     private final NodeId self;
     private final Supplier<NodeStatus> node;
@@ -24,8 +27,8 @@ public final class Members {
     private final Executor application;
 
     /**
-     * {@code node} and {@code file} provide the status of {@code self}. The other members are asked through {@code transport}.
-     * Futures complete on {@code application}, where callbacks may block.
+     * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through {@code
+     * transport}. Futures complete on {@code application}, where callbacks may block.
      */
     public Members(
             NodeId self,
@@ -40,12 +43,12 @@ public final class Members {
         this.application = application;
     }
 
-    /** The status of this node. Asks no other member. */
+    /** The status of this node. Sends no request. */
     public NodeStatus here() {
         return node.get();
     }
 
-    /** The state of {@code path} on this node. Asks no other member. */
+    /** The state of {@code path} on this node. Sends no request. */
     public FileStatus here(FilePath path) {
         return file.apply(path);
     }
@@ -87,7 +90,7 @@ public final class Members {
                         application);
     }
 
-    /** A lost member is silent, although the node that has its address now answers. */
+    /** Treats a reply from another node as no reply: a new node may have the address of a lost member. */
     private static <T> MemberAnswer<T> of(NodeId asked, T said, Function<T, NodeId> sender) {
         NodeId by = sender.apply(said);
         return by.equals(asked)

@@ -97,7 +97,10 @@ public record NodeStatus(
                 null);
     }
 
-    /** Returns the statistic with this name, or 0 if the node does not know it. For people only: a decision must tell 0 from unknown. */
+    /**
+     * Returns the statistic with this name, or 0 if the node does not know it. For display only: logic must distinguish
+     * 0 from unknown.
+     */
     public long statistic(String name) {
         return statistics.getOrDefault(name, 0L);
     }
@@ -113,8 +116,8 @@ public record NodeStatus(
     }
 
     /**
-     * Returns true if the node has every wanted file that was registered up to this log index. Files that no member has do not
-     * count. A number that is missing in the answer of another build counts against the node.
+     * Returns true if the node has every wanted file that was registered up to this log index. Files that no member has
+     * do not count. A statistic that another build does not report is assumed to be unfavourable.
      */
     public boolean hasEveryFileUpTo(long index) {
         Long deferred = statistics.get(PullNumber.CATCH_UP_DEFERRED.documentedName());

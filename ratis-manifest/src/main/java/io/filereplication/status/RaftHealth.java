@@ -21,15 +21,15 @@ import org.jspecify.annotations.Nullable;
 /**
  * Checks that Ratis works for one group on this node.
  *
- * <p>Ratis 3.3.0 does not recover from some failures. After one I/O error it never writes its log again, even if the cause is
- * gone. A server closes itself after a long pause of the process. In both cases the process keeps running, but this node gets no
- * more log entries.
+ * <p>Ratis 3.3.0 does not recover from some failures. After one I/O error it never writes its log again, even if the
+ * cause is gone. A server closes itself after a long pause of the process. In both cases the process keeps running, but
+ * this node gets no more log entries.
  *
- * <p>Thread-safe. Answers from memory. Call {@link #problem} at least every few seconds, because it records when the leader was
+ * <p>Thread-safe. Does no I/O. Call {@link #problem} at least every few seconds, because it records when the leader was
  * last heard.
  */
 public final class RaftHealth {
-    /** An election takes a few seconds. That is not a problem. */
+    /** A node without a leader reports a problem after this time. Shorter gaps are normal elections. */
     private static final Duration LONGEST_ELECTION = Duration.ofSeconds(10);
 
     private final RaftGroupId group;
@@ -126,7 +126,10 @@ public final class RaftHealth {
         return division.getRaftConf().getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null;
     }
 
-    /** Returns how long this node has had no leader. A leader that loses its majority steps down within an election timeout. */
+    /**
+     * Returns how long this node has had no leader. A leader that loses its quorum steps down within an election
+     * timeout.
+     */
     private Duration leaderSilence(DivisionInfo info) {
         long now = time.nanoTime();
         if (info.isLeader()) {

@@ -25,9 +25,12 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.jspecify.annotations.Nullable;
 
-/** Encodes and decodes the questions of members, and the statuses that answer them. Decoding invalid bytes throws an {@link IllegalArgumentException}. */
+/**
+ * Encodes and decodes status requests and their replies. Decoding invalid bytes throws an {@link
+ * IllegalArgumentException}.
+ */
 public final class StatusMessages {
-    /** The answer to a question that this build does not know. */
+    /** The reply to a request that this build does not know. */
     static final ByteString UNKNOWN_QUESTION = ByteString.EMPTY;
 
     static final int MAGIC = 0x4d525101;
@@ -36,7 +39,10 @@ public final class StatusMessages {
 
     private StatusMessages() {}
 
-    /** Encodes a question about the node's copy of {@code path}, or about the node itself if {@code path} is null. */
+    /**
+     * Encodes a request for the status of the node's copy of {@code path}, or of the node itself if {@code path} is
+     * null.
+     */
     static ByteString question(@Nullable FilePath path) {
         QuestionProto.Builder question = QuestionProto.newBuilder().setMagic(MAGIC);
         if (path == null) {
@@ -47,7 +53,7 @@ public final class StatusMessages {
         return question.build().toByteString();
     }
 
-    /** Encodes a question of {@code asker} about the member's log. */
+    /** Encodes a request for the description of the member's log. */
     public static ByteString requestLog(NodeId asker) {
         return QuestionProto.newBuilder()
                 .setMagic(MAGIC)
@@ -68,7 +74,7 @@ public final class StatusMessages {
                 .toByteString();
     }
 
-    /** Returns the question, or null if {@code bytes} are something else. */
+    /** Returns the request, or null if {@code bytes} are something else. */
     static @Nullable QuestionProto parseQuestion(ByteString bytes) {
         try {
             QuestionProto question = QuestionProto.parseFrom(bytes);
@@ -78,7 +84,7 @@ public final class StatusMessages {
         }
     }
 
-    /** Answers a question about the node, a file, or the log, or a request to join. */
+    /** Dispatches a request to its handler, and encodes the reply. */
     static ByteString answer(
             QuestionProto question,
             Supplier<NodeStatus> node,
@@ -212,7 +218,7 @@ public final class StatusMessages {
         return message.build().toByteString();
     }
 
-    /** Decodes the answer to a question about the log. Older builds answer with their status, which has no history. */
+    /** Decodes the description of a log. Older builds reply with their status, which has no history. */
     public static MemberLog decodeLog(ByteString bytes) {
         try {
             NodeStatusProto message = NodeStatusProto.parseFrom(bytes);
@@ -257,7 +263,9 @@ public final class StatusMessages {
                 .toByteString();
     }
 
-    /** Decodes the answer to a request to join. Builds that do not know the request answer with nothing, or with their status. */
+    /**
+     * Decodes the reply to a join request. Builds that do not know the request send an empty reply, or their status.
+     */
     public static JoinAnswer decodeJoin(ByteString bytes) {
         try {
             JoiningProto answer = NodeStatusProto.parseFrom(bytes).getJoining();

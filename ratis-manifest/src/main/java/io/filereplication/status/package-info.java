@@ -1,11 +1,11 @@
 /**
  * The status of this node and of the other members of its group.
  *
- * <p><b>Place in the flow:</b> beside the replication, for the people and programs that operate a cluster. A question travels as
- * a stale read of the group, so it is protected like Raft's own port.
+ * <p><b>Place in the flow:</b> beside the replication, for operators and their tools. A request is sent as a stale read
+ * of the group, so it has the protection of Raft's own port.
  *
- * <p><b>Invariant:</b> answers come from memory alone. The caller gets a result for every member within a time limit: the answer,
- * or the reason why there is none.
+ * <p><b>Invariant:</b> replies are built from memory alone. The caller gets a result for every member within a timeout:
+ * the reply, or the reason why there is none.
  */
 @NullMarked
 package io.filereplication.status;

@@ -58,10 +58,10 @@ public record Backup(Path directory, List<FileEntry> files) {
     private static final int FORMAT = 1;
     private static final String UNFINISHED = ".unfinished";
     private static final String TIME = "\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\dZ";
-    /** A directory with another name, such as a copy of an old backup, is not the newest. */
+    /** The name of a complete backup. A directory with another name, such as a copy, is never the newest backup. */
     private static final Pattern WHOLE = Pattern.compile(TIME);
 
-    /** Nothing else is ever deleted in the directory of the backups. */
+    /** The name of an interrupted backup. Nothing else is ever deleted in the directory of the backups. */
     private static final Pattern INTERRUPTED = Pattern.compile(TIME + "\\.unfinished");
 
     static final String LIST = FilePath.RESERVED_SEGMENT + "/files";
@@ -75,7 +75,7 @@ public record Backup(Path directory, List<FileEntry> files) {
         return backups.resolve(name + UNFINISHED);
     }
 
-    /** The backups that were interrupted, if nobody writes one now. */
+    /** The interrupted backups. Call this only while holding the lock of the directory. */
     static List<Path> unfinished(Path backups) throws IOException {
         try (Stream<Path> all = Files.list(backups)) {
             return all.filter(each -> isNamed(INTERRUPTED, each)).toList();
@@ -125,7 +125,7 @@ public record Backup(Path directory, List<FileEntry> files) {
         }
     }
 
-    /** Returns the fields of an entry, as scripts get them. */
+    /** Returns the fields of an entry, as {@code --json} prints them. */
     public static Map<String, Object> json(FileEntry entry) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("path", entry.path().value());
@@ -139,7 +139,7 @@ public record Backup(Path directory, List<FileEntry> files) {
         return json;
     }
 
-    /** Returns the newest whole backup in {@code backups}, or null if there is none. */
+    /** Returns the newest complete backup in {@code backups}, or null if there is none. */
     public static @Nullable Backup newest(Path backups) throws IOException, CommandFailure {
         List<Path> whole;
         try (Stream<Path> all = Files.list(backups)) {

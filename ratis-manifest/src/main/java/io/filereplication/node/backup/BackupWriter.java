@@ -31,8 +31,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes a {@link Backup}. On the file system of the node's files, it consists of hard links. On another one, the node copies the files
- * that the last backup does not have, and links the others to that one.
+ * Writes a {@link Backup}. On the file system of the node's files, it consists of hard links. On another one, the node
+ * copies the files that the last backup does not have, and hard-links the others from the last backup.
  *
  * <p>Used once, by one thread.
  *
@@ -42,7 +42,7 @@ public final class BackupWriter<E extends Exception> {
     private static final Logger LOG = LoggerFactory.getLogger(BackupWriter.class);
     private static final int COPY_BYTES = 1 << 20;
     private static final String LOCK = ".lock";
-    /** A private directory. Links are made below it, because their own directory is open to other users at first. */
+    /** A private directory for new links, because the directory of a view is at first readable by other users. */
     private static final String LINKING = ".linking";
     /** The files have the modes of published files, which only the storage root protects. */
     private static final Set<PosixFilePermission> PRIVATE = PosixFilePermissions.fromString("rwx------");
@@ -149,7 +149,10 @@ public final class BackupWriter<E extends Exception> {
         return files;
     }
 
-    /** Looks at the size and the time, which {@link #copy} has set. File systems keep at least the seconds. */
+    /**
+     * Compares the size and the modification time, which {@link #copy} has set. Not every file system keeps fractions
+     * of a second.
+     */
     private static boolean isUnchanged(Path copy, FileEntry file) {
         try {
             return Files.size(copy) == file.sizeBytes()
@@ -160,7 +163,7 @@ public final class BackupWriter<E extends Exception> {
         }
     }
 
-    /** Returns the linked files. Null if {@code unfinished} cannot have links to them. */
+    /** Returns the linked files, or null if hard links into {@code unfinished} are not possible. */
     private @Nullable View linkAll(Path unfinished, Path linking)
             throws IOException, StorageException, E, InterruptedException, CommandFailure {
         delete(linking);

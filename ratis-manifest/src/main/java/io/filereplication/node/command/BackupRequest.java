@@ -22,7 +22,7 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** Chooses the files of a backup, waits for them, and passes them to a {@link BackupWriter}. */
+/** Handles {@code backup}: chooses the files of a backup, waits for them, and passes them to a {@link BackupWriter}. */
 final class BackupRequest {
     private final FileReplicationNode node;
     private final Path storageRoot;

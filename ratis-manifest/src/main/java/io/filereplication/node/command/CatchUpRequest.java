@@ -27,8 +27,8 @@ final class CatchUpRequest {
             throws HungUpException, InterruptedException, CommandFailure {
         PullerStats before = node.group().pullStats();
         // A scan that is already running may have passed the relevant entries, so only the next scan counts. The
-        // running scan may also have been aborted long ago, which looks the same. So another scan is requested when one
-        // has finished.
+        // running scan may also have been aborted long ago, which the counters do not show. So another scan is
+        // requested when the first one has finished.
         boolean runs = before.get(PullNumber.CATCH_UP_STARTED_AT) > before.get(PullNumber.CATCH_UP_COMPLETED_AT);
         long wanted = before.get(PullNumber.CATCH_UP_SCANS) + (runs ? 2 : 1);
         boolean askedAgain = !runs;

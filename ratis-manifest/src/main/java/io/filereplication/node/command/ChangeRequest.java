@@ -198,7 +198,9 @@ final class ChangeRequest {
                 .orElse(null);
     }
 
-    /** Returns the registered entry if it has the expected version, which is empty if nothing may be registered. */
+    /**
+     * Returns the registered entry, and fails unless it has the expected version. An empty version expects no entry.
+     */
     private Optional<FileEntry> requirePresent(FilePath path, String expected) throws CommandFailure {
         FileEntry present = node.group().manifest().get(path);
         String version = present == null ? "" : present.lsn().toString();

@@ -26,11 +26,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Accepts connections of commands from this user only, at most {@value #CONNECTIONS} at once, each on its own thread. Closing the
- * server closes all connections.
+ * Accepts connections of commands from this user only, at most {@value #CONNECTIONS} at once, each on its own thread.
+ * Closing the server closes all connections.
  *
- * <p>If somebody deletes the socket, the server makes it again. Two nodes with the same directory do not compete for the socket: the
- * second one does not get the lock of the storage root, and ends before it listens.
+ * <p>If the socket's file is deleted, the server binds it again. Two nodes with the same directory do not compete for
+ * the socket: the second one does not get the lock of the storage root, and ends before it listens.
  */
 public final class ControlServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ControlServer.class);

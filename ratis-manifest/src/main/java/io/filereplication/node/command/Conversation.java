@@ -24,12 +24,12 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The node's end of one connection. Closes the connection if the command neither reads nor writes for too long. Not thread-safe. */
+/** The node's end of one control connection. Closes the connection if the command stalls. Not thread-safe. */
 final class Conversation {
     private static final Logger LOG = LoggerFactory.getLogger(Conversation.class);
-    /** Maximum silence before a greeting and between two requests. */
+    /** Idle timeout before the greeting and between two requests. */
     private static final Duration IDLE_LIMIT = Duration.ofSeconds(30);
-    /** Maximum silence during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
+    /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
     private static final Duration STALL_LIMIT = Duration.ofMinutes(5);
 
     private final SocketChannel connection;
@@ -137,7 +137,7 @@ final class Conversation {
         return new Deadline(scheduler, fromNow);
     }
 
-    /** Waits for {@code moment}. */
+    /** Sleeps for {@code moment}. */
     void pause(Duration moment) throws InterruptedException {
         scheduler.sleep(moment);
     }

@@ -65,7 +65,7 @@ final class Failures {
         if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
             return new CommandFailure(ExitCode.FAILED, message + ": free some space on this node", cause);
         }
-        // The message of these two is only the name of the file.
+        // The message of these two exceptions is only the name of the file.
         if (cause instanceof AccessDeniedException) {
             return new CommandFailure(
                     ExitCode.FAILED,
@@ -84,7 +84,10 @@ final class Failures {
         return new CommandFailure(ExitCode.FAILED, message, cause);
     }
 
-    /** Converts a failure of the wait that comes before a command's work. No change can be in doubt then. */
+    /**
+     * Converts a failure of the barrier that precedes a command's work. No change was submitted, so its outcome is not
+     * in doubt.
+     */
     static CommandFailure beforeWork(ExecutionException failure) {
         return failure.getCause() instanceof OutcomeUnknownException
                 ? new CommandFailure(

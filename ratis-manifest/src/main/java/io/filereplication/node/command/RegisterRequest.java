@@ -21,7 +21,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Registers files that already lie below the storage root. */
 final class RegisterRequest {
-    /** Maximum number of links and other objects to name. */
+    /** Maximum number of links and other objects to list. */
     private static final int MAX_NAMED = 100;
 
     private final FileReplicationNode node;

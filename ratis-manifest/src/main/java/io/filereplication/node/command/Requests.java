@@ -191,7 +191,7 @@ public final class Requests {
         conversation.reply(ReplyProto.newBuilder().setMember(reply).build());
     }
 
-    /** The prefix of log lines and of the names of request threads. */
+    /** The prefix of log lines and of thread names. */
     @Override
     public String toString() {
         return node.server().getId().toString();

@@ -34,7 +34,7 @@ final class VerifyRequest {
     /** Maximum number of repairs to wait for. Further ones are counted as remaining. */
     private static final int MAX_REPAIRS = 10_000;
 
-    /** Maximum number of unregistered files to name. Further ones are only counted. */
+    /** Maximum number of unregistered files to list. Further ones are only counted. */
     private static final int MAX_UNREGISTERED = 10_000;
 
     private static final Duration POLL = Duration.ofMillis(200);

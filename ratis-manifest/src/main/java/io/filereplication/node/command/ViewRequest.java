@@ -29,7 +29,7 @@ final class ViewRequest {
     DoneProto carryOut(ViewProto request, Conversation conversation)
             throws StorageException, HungUpException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        // Read before the view is made: if files change in between, the next view is due at once.
+        // Read before the view is made: if files change in between, the next request makes a new view.
         long last = node.files().lastSwitch();
         if (last == request.getUnless()) {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));

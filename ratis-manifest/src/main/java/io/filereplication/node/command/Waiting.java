@@ -16,7 +16,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
 
-/** Waits for the cluster. If the cluster does nothing for a few seconds, the command's user hears why. */
+/**
+ * Waits for a future that depends on the cluster. After a few seconds without progress, sends the reason to the
+ * command.
+ */
 final class Waiting {
     private static final Duration POLL = Duration.ofMillis(200);
     private static final Duration SILENCE = Duration.ofSeconds(3);
@@ -31,7 +34,7 @@ final class Waiting {
         this.conversation = conversation;
     }
 
-    /** Returns the number of finished steps, and may show it. */
+    /** Returns the number of finished steps, and may report it as progress. */
     @FunctionalInterface
     interface Steps {
         long done() throws HungUpException;
@@ -51,7 +54,7 @@ final class Waiting {
         return await(future, () -> 0);
     }
 
-    /** Waits while {@code steps} grow or the cluster is well. */
+    /** Waits without a timeout, and reports the reason whenever {@code steps} stop growing. */
     <T> T await(CompletableFuture<T> future, Steps steps)
             throws InterruptedException, ExecutionException, HungUpException {
         long last = 0;

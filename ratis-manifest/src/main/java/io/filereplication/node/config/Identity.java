@@ -27,25 +27,26 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The id of a node whose settings have none. The node is the listed member with the name of this machine. After the loss of its Raft log
- * it needs a new id. It makes one, and keeps it beside the log, so that both are lost together:
+ * Derives the id of a node whose settings have none. The node is the listed member with the name of this machine. After
+ * the loss of its Raft log it needs a new id. It generates one, and stores it beside the log, so that both are lost
+ * together:
  *
  * <pre>
  *   node.peers = files-0=files-0.files:6001:6002, files-1=files-1.files:6001:6002     the machine is files-1
- *   first start                           files-1
+ *   at the bootstrap                      files-1
  *   after the loss of the directory       files-1-k4xwz
  * </pre>
  */
 final class Identity {
     private static final String FILE_NAME = "node-id";
-    /** Consonants and digits that make no words and look like no others. */
+    /** Consonants and digits, so that an id spells no word and has no ambiguous characters. */
     private static final String LETTERS = "bcdfghjkmnpqrstvwxz2456789";
 
     private static final int RANDOM_LETTERS = 5;
 
     private Identity() {}
 
-    /** The names of this machine. Containers have theirs in a variable. */
+    /** The names of this machine. The variable {@code HOSTNAME} overrides the lookup. */
     static Set<String> names() {
         Set<String> names = new TreeSet<>();
         String variable = System.getenv("HOSTNAME");
@@ -60,7 +61,10 @@ final class Identity {
         return names;
     }
 
-    /** Returns the member whose host has one of these names, or else whose id has. Returns null if there is none or more than one. */
+    /**
+     * Returns the member whose host has one of these names, or else the member with such an id. Returns null if there
+     * is none or more than one.
+     */
     static @Nullable RaftPeer find(List<RaftPeer> peers, Set<String> names) {
         List<RaftPeer> found = peers.stream()
                 .filter(peer -> names.stream().anyMatch(name -> isSame(host(peer), name)))
@@ -97,7 +101,10 @@ final class Identity {
         }
     }
 
-    /** Makes a new id after the loss of {@code lost}, and keeps it durably. The rest of the old log moves to {@code lost-<id>}. The node must be closed. */
+    /**
+     * Generates a new id after the loss of {@code lost}, and stores it durably. The rest of the old log moves to {@code
+     * lost-<id>}. The node must be closed.
+     */
     static String renew(Path log, String lost) throws CommandFailure {
         StringBuilder id = new StringBuilder(
                         stored(log) == null
@@ -126,7 +133,7 @@ final class Identity {
         }
     }
 
-    /** A crash in between leaves an empty log with the old id, which the next start finds lost again. */
+    /** A crash in between leaves an empty log with the old id, which the next start detects as lost again. */
     private static void setAside(Path log, String lost) throws IOException {
         boolean hasEntries = Stream.of("current", "sm")
                 .map(name -> log.resolve(name).toFile().list())

@@ -15,13 +15,16 @@ import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.trace.TraceConfigKeys;
 
-/** Knows the names of all settings, so that a mistyped setting is not silently ignored. Reads them from the classes that define them. */
+/**
+ * The names of all settings, so that a mistyped setting is not silently ignored. They are read from the classes that
+ * define them.
+ */
 final class KnownSettings {
     private static final String KEY_SUFFIX = "_KEY";
     private static final String DEFAULT_SUFFIX = "_DEFAULT";
     private static final String REPLICATION = FileReplicationConfigKeys.PREFIX + ".";
     private static final String RATIS = "raft.";
-    /** Keys, and whether the value is true or false. */
+    /** Maps each key to true if its value is a boolean. */
     private static final Map<String, Boolean> OF_REPLICATION = keys(FileReplicationConfigKeys.class);
 
     private static final Map<String, Boolean> OF_RATIS = keys(
@@ -46,17 +49,17 @@ final class KnownSettings {
         return key.startsWith(RATIS) && !OF_RATIS.containsKey(key);
     }
 
-    /** Returns true if the value of {@code key} is true or false, and Ratis reads it. */
+    /** Returns true if {@code key} is a boolean setting of Ratis. */
     static boolean isFlagOfRatis(String key) {
         return OF_RATIS.getOrDefault(key, false);
     }
 
-    /** Returns true if the value of {@code key} is true or false, and file replication reads it. */
+    /** Returns true if {@code key} is a boolean setting of file replication. */
     static boolean isFlagOfReplication(String key) {
         return OF_REPLICATION.getOrDefault(key, false);
     }
 
-    /** Returns what the user may have meant by {@code key}. */
+    /** Returns a hint for the unknown {@code key}: similar keys, or the likely mistake. */
     static String candidates(String key, String value) {
         if (PORTS.matcher(value).find()) {
             return "a list of members goes on in the next line only after a backslash, or in another line that begins with "
@@ -81,7 +84,10 @@ final class KnownSettings {
         return keys;
     }
 
-    /** Adds the keys of {@code owner} and of the classes inside it. A key has a constant for its default beside it. */
+    /**
+     * Adds the keys of {@code owner} and of the classes inside it. The type of a key is that of its {@code _DEFAULT}
+     * constant.
+     */
     private static void add(Class<?> owner, Map<String, Boolean> keys) {
         try {
             Set<String> flags = new TreeSet<>();

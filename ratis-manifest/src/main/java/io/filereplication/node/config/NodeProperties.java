@@ -20,8 +20,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Settings as somebody wrote them: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of
- * {@value NodeSettings#PEERS} add up. If any other key is repeated, the last value counts, and the log has a warning.
+ * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@value
+ * NodeSettings#PEERS} are concatenated. If any other key is repeated, the last value counts, and the log has a warning.
  */
 public final class NodeProperties {
     /** The default name of the file in a node's directory. */

@@ -36,16 +36,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The settings of a stand-alone node. They come from properties whose names begin with {@code node.}. All other properties are
- * for Ratis and for {@link io.filereplication.plugin.FileReplicationConfigKeys}.
+ * The settings of a stand-alone node. They come from properties whose names begin with {@code node.}. All other
+ * properties are for Ratis and for {@link io.filereplication.plugin.FileReplicationConfigKeys}.
  *
  * @param self this node, with the addresses at which other members reach it
  * @param peers the members with their addresses, this node included
- * @param group the group with its first members, or without members if the node waits until a member adds it
+ * @param group the group with its initial members, or without members if the node waits until a member adds it
  * @param joins true if the node may join a group that exists already
  * @param hasId true if the settings have the node's id. Otherwise the node may take a new one
  * @param files directory for the replicated files
- * @param readers who may read the replicated files; null: an existing directory keeps its mode, and a new one is for its owner only
+ * @param readers who may read the replicated files; null: an existing directory keeps its mode, and a new one is for
+ *     its owner only
  * @param raft directory for Ratis's log
  * @param secrets file with the cluster's secrets, or null for the environment variable
  * @param cluster distinguishes clusters with the same secret
@@ -98,7 +99,7 @@ public record NodeSettings(
     private static final String PREFIX = "node.";
     private static final Logger LOG = LoggerFactory.getLogger(NodeSettings.class);
     private static final Pattern HTTP_FORM = Pattern.compile("([\\w.:%\\[\\]-]+):(\\d{1,5})");
-    /** Members end with a port. Ids can contain these characters, too. */
+    /** The separator of members. It must follow a port, because ids can contain the same characters. */
     private static final Pattern BETWEEN_PEERS =
             Pattern.compile("(?<=:\\d{1,5}[" + SettingText.QUOTES + "]?)[,;" + SettingText.BLANKS + "]+");
 
@@ -128,7 +129,10 @@ public record NodeSettings(
         return of(directory, values, LOG::warn);
     }
 
-    /** {@code warnings} gets a sentence for each value that earlier builds have read in another way than it is meant. */
+    /**
+     * {@code warnings} receives a message for each suspicious value that is accepted for compatibility with earlier
+     * builds.
+     */
     static NodeSettings of(Path directory, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
         RaftProperties properties = properties(values, warnings);
@@ -145,7 +149,7 @@ public record NodeSettings(
         boolean hasId = !id.isBlank();
         RaftPeer self = hasId ? self(id, peers) : self(peers, log);
         boolean joins = joins(values.getOrDefault(JOIN, ""), log, warnings);
-        // A node that took a new id is not listed. One that lists only itself would begin a group alone.
+        // A node with a new id is not listed. A node that lists only itself would bootstrap a group of one.
         boolean waits = !peers.contains(self) || (joins && peers.size() == 1);
         String secrets = values.getOrDefault(SECRETS, "secret");
         return new NodeSettings(
@@ -200,13 +204,14 @@ public record NodeSettings(
             return SettingText.plain(text);
         }
         if (!text.strip().equalsIgnoreCase(String.valueOf(flag))) {
-            // Clusters run with Ratis's default instead of this value. The value itself could prevent their start.
+            // The value stays as typed: existing clusters run with Ratis's default, and the intended value could
+            // prevent their start.
             warnings.accept(key + " is '" + text + "', so Ratis uses its default: write true or false");
         }
         return text;
     }
 
-    /** Returns a name as it was typed. All nodes must have the same, and nodes of earlier builds use every character. */
+    /** Returns a name exactly as typed. The name must be equal on all nodes, and earlier builds do not trim it. */
     private static String name(Map<String, String> values, String key, String preset, Consumer<String> warnings) {
         String name = values.getOrDefault(key, preset);
         if (!name.equals(SettingText.plain(name)) || name.contains(" #")) {
@@ -406,7 +411,7 @@ public record NodeSettings(
         try {
             return new InetSocketAddress(InetAddress.getByName(parts.group(1)), port);
         } catch (UnknownHostException e) {
-            // A name server can be late after a boot, so a restart may help.
+            // DNS may be unavailable just after a boot, so a restart may help.
             throw new CommandFailure(
                     ExitCode.FAILED,
                     HTTP + " is '" + text + "', and its host is unknown: correct it, or use an IP address",

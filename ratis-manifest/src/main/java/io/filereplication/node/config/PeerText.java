@@ -20,7 +20,9 @@ import org.jspecify.annotations.Nullable;
 public final class PeerText {
     private static final String FORM = "write ID=HOST:RAFT_PORT:STREAM_PORT, such as n1=127.0.0.1:6001:6002";
     private static final String QUOTE = "[" + SettingText.QUOTES + "]";
-    /** Quotes around the whole member are left out. Quotes around the id alone belong to the id, as in earlier builds. */
+    /**
+     * Quotes around the entire member are stripped. Quotes around the id alone belong to the id, as in earlier builds.
+     */
     private static final Pattern MEMBER = Pattern.compile(
             QUOTE + "??(" + QUOTE + "[^=]+" + QUOTE + "|[^=" + SettingText.QUOTES + "][^=]*)=(.*?)" + QUOTE + "?");
 
@@ -58,7 +60,7 @@ public final class PeerText {
         }
     }
 
-    /** Refuses a member with one port for both purposes. Such a member cannot start. */
+    /** Rejects a member with one port for Raft and the data stream. Such a member cannot start. */
     public static RaftPeer requireTwoPorts(RaftPeer peer) throws CommandFailure {
         if (peer.getAddress().equals(peer.getDataStreamAddress())) {
             throw new CommandFailure(
@@ -69,7 +71,7 @@ public final class PeerText {
         return peer;
     }
 
-    /** Where a node listens. A port is null if the text does not name it. */
+    /** A listen address. A port is null if the text omits it. */
     record Address(
             String host,
             @Nullable Integer raftPort,
@@ -101,7 +103,7 @@ public final class PeerText {
         return new Address(host, port(what, parts.group(2)), port(what, parts.group(3)));
     }
 
-    /** Returns true if Ratis can use the host. It finds addresses with {@link URI}. */
+    /** Returns true if Ratis can use the host. Ratis parses addresses with {@link URI}. */
     private static boolean isHost(String host) {
         try {
             return URI.create("ratis://" + host + ":1").getHost() != null;

@@ -33,7 +33,7 @@ public enum Readers {
         this.needed = needed;
     }
 
-    /** Returns null if the operator has not decided. */
+    /** Parses the setting. Returns null if it is not set. */
     static @Nullable Readers of(String text) throws CommandFailure {
         if (text.isBlank()) {
             return null;
@@ -75,7 +75,7 @@ public enum Readers {
         }
     }
 
-    /** Returns the process's umask, or 0 if the system does not tell. */
+    /** Returns the process's umask, or 0 if the system does not report it. */
     private static int umask() throws IOException {
         if (!Files.exists(PROCESS)) {
             return 0;

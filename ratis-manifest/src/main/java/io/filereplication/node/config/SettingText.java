@@ -16,7 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads the values of settings as people type them.
+ * Parses the values of settings leniently.
  *
  * <pre>
  *   node.join  = yes              true
@@ -50,7 +50,7 @@ public final class SettingText {
         return quoted.matches() ? trimmed(quoted.group(1)) : trimmed(text);
     }
 
-    /** Returns what the text says, or null if it is neither yes nor no. */
+    /** Parses a boolean. Returns null if the text is neither yes nor no. */
     static @Nullable Boolean flag(String text) {
         String word = plain(text).toLowerCase(Locale.ROOT);
         if (YES.contains(word)) {
@@ -91,7 +91,7 @@ public final class SettingText {
         return meant;
     }
 
-    /** Returns why it is not clear which path is meant, and what to write. Null if it is clear. */
+    /** Returns an error message if the path is ambiguous, otherwise null. */
     private static @Nullable String doubt(String key, String plain, boolean isBelowHome, String home) {
         if (isBelowHome && !home.startsWith("/")) {
             return "this user has no home directory, so write the full path";

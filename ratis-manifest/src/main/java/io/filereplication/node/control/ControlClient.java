@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
 public final class ControlClient implements AutoCloseable {
     private final MessageChannel channel;
     /**
-     * True if the node has received everything that it needs to change the manifest or the group. If the answer is lost after
-     * that, the change may have been made.
+     * True if the node has received everything that it needs to change the manifest or the group. If the reply is lost
+     * after that, the change may have been made.
      */
     private boolean mayChange;
     /** Number of files that the node still needs. */
@@ -89,7 +89,7 @@ public final class ControlClient implements AutoCloseable {
         return receive(ReplyCase.DONE, replies).getDone();
     }
 
-    /** Passes replies on until one of the kind {@code awaited} arrives, and returns that one. */
+    /** Forwards replies until one of the kind {@code awaited} arrives, and returns that reply. */
     private ReplyProto receive(ReplyCase awaited, Replies replies) throws CommandFailure {
         while (true) {
             ReplyProto reply;

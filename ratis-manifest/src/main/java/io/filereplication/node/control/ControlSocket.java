@@ -143,8 +143,8 @@ public final class ControlSocket {
     }
 
     /**
-     * Returns true if the other end of the connection is this user or root. This check adds to the socket's file mode, and has no
-     * race, because the kernel provides the answer.
+     * Returns true if the other end of the connection is this user or root. The check complements the socket's file
+     * mode, and has no race, because the kernel provides the credentials.
      */
     public static boolean isOwn(SocketChannel connection, UserPrincipal owner) throws IOException {
         String peer =
@@ -179,7 +179,10 @@ public final class ControlSocket {
         }
     }
 
-    /** Refuses a socket of another user, who would receive the files and could send false answers. Root may connect to every user's node. */
+    /**
+     * Rejects a socket of another user, who would receive the files and could send forged replies. Root may connect to
+     * every user's node.
+     */
     private static void requireKnown(Path absolute, SocketChannel channel) throws IOException, CommandFailure {
         String self = System.getProperty("user.name", UNKNOWN_USER);
         String listens =

@@ -10,7 +10,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A connection for messages. Each message follows its length:
+ * A channel of length-prefixed messages:
  *
  * <pre>
  *   at  bytes
@@ -35,13 +35,13 @@ public final class MessageChannel implements AutoCloseable {
         this.channel = channel;
     }
 
-    /** Exchanges greetings. Both ends send the same five bytes, the last of which is the version, and refuse any other greeting. */
+    /** Exchanges greetings. Both ends send the same five bytes, the last of which is the version, and reject any other greeting. */
     public void greet() throws IOException {
         IOException unsent = null;
         try {
             sendGreeting();
         } catch (IOException e) {
-            // An overloaded node closes the connection at once, but sends the reason first. So this still reads.
+            // An overloaded node closes the connection at once, but sends the reason first. So the read below may succeed.
             unsent = e;
         }
         ByteBuffer theirs = read(GREETING.length);

@@ -40,10 +40,12 @@ public final class Offer {
     }
 
     /**
-     * Opens the offered file on the node. Returns null if this process does not find the same file, or may not read the file.
+     * Opens the offered file on the node. Returns null if this process does not find the same file, or may not read the
+     * file.
      *
-     * <p>The node reads no file for somebody who could not read the file anyway: {@link ControlSocket#isOwn} admits only the node's
-     * own user and root. A root user in a container sees fewer files than the node, and cannot guess the identity of the others.
+     * <p>The node reads no file for a user who could not read the file anyway: {@link ControlSocket#isOwn} admits only
+     * the node's own user and root. A root user in a container sees fewer files than the node, and cannot guess the
+     * identity of the others.
      */
     public static @Nullable FileChannel open(OfferProto offer) {
         Path path = Path.of(offer.getPath());

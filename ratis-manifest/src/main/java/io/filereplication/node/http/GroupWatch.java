@@ -21,19 +21,19 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asks all members for their status while somebody looks at the status page. Compares each answer with an earlier one, which gives the
- * rates of transfers. Viewers within a second share one question, so they cannot flood the members.
+ * Polls the status of all members on demand, for the status page. Transfer rates are computed from two samples. Page
+ * loads within a second share one sample, so they cannot flood the members.
  *
  * <p>Thread-safe. Never blocks.
  */
 final class GroupWatch {
-    /** How long a member may take to answer. */
+    /** Timeout of a member's reply. */
     static final Duration LIMIT = Duration.ofSeconds(2);
 
     private static final Duration SHARED = Duration.ofSeconds(1);
     /** A member that has not applied an entry after this time is late. */
     private static final Duration LATE = Duration.ofSeconds(2);
-    /** An earlier answer is too old to tell the present rate after this time. */
+    /** An older sample is not used to compute rates. */
     private static final Duration LONGEST_RATE = Duration.ofSeconds(30);
 
     private final Members members;
@@ -46,7 +46,7 @@ final class GroupWatch {
 
     /**
      * @param isStranger returns true if the log of a member has another history
-     * @param sinceAnswer returns how long ago a member last answered this process
+     * @param sinceAnswer returns how long ago a member last replied to this process
      */
     GroupWatch(
             Members members,
@@ -62,8 +62,8 @@ final class GroupWatch {
     /**
      * The state of the group at one moment.
      *
-     * @param sinceAnswer for each member that does not answer now: how long ago it did. Without those that never answered
-     * @param rates for each receiving member, the bytes per second from each sender; null until there are two answers to compare
+     * @param sinceAnswer for each unreachable member, the time since its last reply; without members that never replied
+     * @param rates for each receiving member, the bytes per second from each sender; null until there are two samples
      */
     record Look(
             long nanos,
@@ -82,7 +82,8 @@ final class GroupWatch {
             latest = asked;
             askedNanos = now;
         }
-        // The first future catches exceptions. Otherwise the page would wait for ever for this question.
+        // Starting from a completed future turns a thrown exception into a failed future. Otherwise the page would
+        // hang.
         CompletableFuture<Void> unused = CompletableFuture.completedFuture(LIMIT)
                 .thenCompose(members::nodes)
                 .orTimeout(LIMIT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS)

@@ -8,7 +8,7 @@ import java.util.Collection;
 import java.util.stream.Collectors;
 
 /**
- * Markup for a browser. Only {@link #of} makes it, and escapes every text, so a file name cannot become markup.
+ * Safe HTML. {@link #of} escapes every text, so a file name cannot become markup.
  *
  * <pre>{@code
  * Html.of("<li>{} {}</li>", Html.of("<b>{}</b>", "n1"), "a<b")   // a list item: n1 in bold, and the text a<b
@@ -31,11 +31,11 @@ record Html(String markup) {
             .members tr.bad{border:2px solid var(--bad);border-left-width:.75rem;background:var(--badback)}}
             """;
 
-    /** Lets the browser use the style of these pages, and nothing else: no script, no image, no form, no frame. */
+    /** The Content-Security-Policy: allows the style of these pages, and no script, image, form or frame. */
     static final String SECURITY_POLICY = "default-src 'none'; style-src 'sha256-" + sha256(STYLE)
             + "'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-    /** Puts the {@code parts} in the places of {@code {}}. Parts that are not markup are escaped. */
+    /** Substitutes the {@code parts} for the {@code {}} placeholders. Parts that are not markup are escaped. */
     static Html of(String template, Object... parts) {
         StringBuilder markup = new StringBuilder();
         int from = 0;
@@ -51,7 +51,7 @@ record Html(String markup) {
         return new Html(parts.stream().map(Html::markup).collect(Collectors.joining()));
     }
 
-    /** A whole page. The browser loads it again every {@code refreshSeconds}, or never if that is 0. */
+    /** A complete page. The browser reloads it every {@code refreshSeconds}, or never if that is 0. */
     static String page(String title, int refreshSeconds, Html body) {
         Html refresh =
                 refreshSeconds == 0 ? new Html("") : of("<meta http-equiv=\"refresh\" content=\"{}\">", refreshSeconds);
@@ -64,7 +64,7 @@ record Html(String markup) {
                         """, refresh, title, new Html(STYLE), body).markup;
     }
 
-    /** Control characters become a visible character. */
+    /** Escapes markup, and replaces control characters with U+FFFD. */
     private static String escape(Object text) {
         StringBuilder escaped = new StringBuilder();
         text.toString().codePoints().forEach(c -> {

@@ -61,13 +61,12 @@ import org.slf4j.LoggerFactory;
  * Anybody who can reach the address sees numbers and the names of peers and of the group, but no names of files and no file content. So let
  * it listen on loopback, or in a network where everybody may see these.
  *
- * <p><b>Limits:</b> at most {@value #CONNECTIONS} connections are open; further ones are closed at once. Each connection gets one
- * answer, and is closed after {@value #SECONDS} s at the latest. These limits apply to each endpoint separately.
+ * <p><b>Limits:</b> at most {@value #CONNECTIONS} connections are open; further ones are closed at once. Each connection gets one response, and is closed after {@value #SECONDS} s at the latest. These limits apply to each endpoint separately.
  *
  * <p>Thread-safe.
  */
 @SuppressWarnings(
-        "FutureReturnValueIgnored") // If sending an answer fails, its connection is closed. Nobody needs the future.
+        "FutureReturnValueIgnored") // If sending a response fails, its connection is closed, so the future is not needed.
 public final class HttpEndpoint implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(HttpEndpoint.class);
     private static final int THREADS = 2;
@@ -117,8 +116,8 @@ public final class HttpEndpoint implements AutoCloseable {
     }
 
     /**
-     * Listens at {@code address} and answers from now on, even before {@code node} is started. Close the endpoint before the
-     * node.
+     * Listens at {@code address} and serves requests at once, even before {@code node} is started. Close the endpoint
+     * before the node.
      *
      * @throws IOException if it cannot listen at the address; the message names it
      */
@@ -178,7 +177,7 @@ public final class HttpEndpoint implements AutoCloseable {
 
     private CompletableFuture<Answer> route(String path, HttpHeaders headers) {
         return switch (path) {
-            // The other members are asked, so this answer can take seconds. No thread waits for it.
+            // The page needs the other members' replies, which can take seconds. No thread blocks meanwhile.
             case "/" -> watch.look().thenApplyAsync(look -> page(look, headers), answering);
             case "/health" -> now(reasons(probe.needsRestart()));
             case "/ready" -> now(reasons(probe.notReady()));

@@ -9,7 +9,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** The reasons why a node does not work or is not ready, as sentences without a full stop. Empty if all is well. */
+/**
+ * Computes the health and readiness of a node, as lists of reasons without a full stop. An empty list means no problem.
+ */
 final class NodeProbe {
     private final FileReplicationNode node;
 

@@ -15,9 +15,9 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The runbook, which is docs/operations.md inside the jar, as a page. So a node can show it where there is no internet.
+ * Renders the jar's copy of docs/operations.md as HTML, so that the runbook is available offline.
  *
- * <p>The first table of the runbook leads from the words of a problem to its section:
+ * <p>The first table of the runbook maps the words of a problem to its section:
  *
  * <pre>{@code
  * | `NoLeader`, "No leader" | [There is no leader](#there-is-no-leader) |
@@ -56,7 +56,7 @@ final class Runbook {
         return markdown.isEmpty();
     }
 
-    /** The anchor of the section about {@code problem}: of all words that it contains, the longest decide. */
+    /** The anchor of the section about {@code problem}. The longest matching phrase wins. */
     Optional<String> section(String problem) {
         return sections.keySet().stream()
                 .filter(problem::contains)
@@ -123,7 +123,10 @@ final class Runbook {
         return Html.of("<tr>{}</tr>\n", Html.join(cells));
     }
 
-    /** Code, bold text, and links within the document. Links to other documents lead nowhere here, so only their text stays. */
+    /**
+     * Code, bold text, and links within the document. Links to other documents would be dead here, so only their text
+     * stays.
+     */
     private static Html inline(String text) {
         return new Html(Html.of("{}", text)
                 .markup()

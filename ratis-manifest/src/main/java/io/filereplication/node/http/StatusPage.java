@@ -17,13 +17,14 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
- * The state of the group for people, as text and as HTML. It has no names of files, because strangers may see it.
+ * Renders the state of the group as text and as HTML. It shows no file names, because the endpoint has no
+ * authentication.
  *
  * @param name this node and its group
  * @param here this node's status
  * @param notReady the reasons why this node is not ready
  * @param look the state of all members
- * @param at the time of the look
+ * @param at the time of the sample
  * @param runbook explains the problems
  */
 record StatusPage(
@@ -31,10 +32,10 @@ record StatusPage(
     private static final int REFRESH_SECONDS = 5;
     /** The first page has no rates yet. */
     private static final int FIRST_REFRESH_SECONDS = 2;
-    /** A phone does not show such a cell. */
+    /** The text of a cell without a value. Narrow screens hide such cells. */
     private static final String UNKNOWN = "–";
 
-    /** The state of one member in one word. The sign tells it without colours. */
+    /** The state of one member. The sign makes it readable without colours. */
     private enum State {
         DOWN("✖", "bad", "does not answer"),
         STRANGER("✖", "bad", "another history"),
@@ -278,7 +279,7 @@ record StatusPage(
             String from = senders.entrySet().stream()
                     .map(sender -> Amounts.size(sender.getValue()) + "/s from " + sender.getKey())
                     .collect(Collectors.joining(", "));
-            // The bytes that are here already of files in progress count as missing.
+            // A partly received file counts with its full size, so the estimate is an upper bound.
             String rest = left == 0
                     ? ""
                     : ". Its missing files have " + Amounts.size(left) + ": at most "
