@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * {@code integration-tests/src/benchmark/setup.sh} installs them.
  */
 final class Alternatives implements AutoCloseable {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
+    private static final Duration TIMEOUT = Duration.ofMinutes(5);
     private static final long UP_NANOS = TimeUnit.SECONDS.toNanos(20);
 
     private static final int RSYNCS_AT_ONCE = 4;
@@ -228,7 +228,7 @@ final class Alternatives implements AutoCloseable {
 
     private double seconds(List<String> command) throws IOException, InterruptedException {
         long began = System.nanoTime();
-        String unused = workspace.run(command, null, PATIENCE);
+        String unused = workspace.run(command, null, TIMEOUT);
         return (System.nanoTime() - began) / 1e9;
     }
 

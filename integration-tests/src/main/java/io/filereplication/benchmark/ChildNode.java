@@ -78,7 +78,7 @@ final class ChildNode {
     }
 
     boolean leads() throws IOException {
-        return Boolean.parseBoolean(process.ask("leader"));
+        return Boolean.parseBoolean(process.send("leader"));
     }
 
     /** Puts files and waits until they are registered and published on this node. The list alternates paths and sources. */
@@ -89,7 +89,7 @@ final class ChildNode {
     /** Puts one file with this number of copies. */
     Submitted submit(String path, Path source, int copies) throws IOException {
         String[] nanos =
-                process.ask("submit " + path + " " + source + " " + copies).split(" ", -1);
+                process.send("submit " + path + " " + source + " " + copies).split(" ", -1);
         return new Submitted(Long.parseLong(nanos[0]), Long.parseLong(nanos[1]));
     }
 
@@ -108,7 +108,7 @@ final class ChildNode {
 
     /** Waits until {@code count} files were published since the last call. Returns the time of the last one. */
     long publishedNanos(int count) throws IOException {
-        return Long.parseLong(process.ask("published " + count));
+        return Long.parseLong(process.send("published " + count));
     }
 
     /** Resets the count of published files. */
@@ -123,12 +123,12 @@ final class ChildNode {
 
     /** Resumes pulling. Returns the time. */
     long resumeNanos() throws IOException {
-        return Long.parseLong(process.ask("resume"));
+        return Long.parseLong(process.send("resume"));
     }
 
     /** Changes the group's members. This node must be the leader. Returns the time of the request. */
     long membersNanos(List<String> members) throws IOException {
-        return Long.parseLong(process.ask("members " + String.join(" ", members)));
+        return Long.parseLong(process.send("members " + String.join(" ", members)));
     }
 
     /** Starts to commit empty entries at this rate, until {@link #endCommits}. */
@@ -138,18 +138,18 @@ final class ChildNode {
 
     /** Stops the commits. Returns their latencies. */
     CommitProbe.Latencies endCommits() throws IOException {
-        return CommitProbe.Latencies.parse(process.ask("commits end"));
+        return CommitProbe.Latencies.parse(process.send("commits end"));
     }
 
     /** Peak memory since the last call. */
     MemoryPeaks.Peaks memoryPeaks() throws IOException {
-        return MemoryPeaks.Peaks.parse(process.ask("memory"));
+        return MemoryPeaks.Peaks.parse(process.send("memory"));
     }
 
     private void done(String command) throws IOException {
-        String answer = process.ask(command);
-        if (!answer.equals("ok")) {
-            throw new IOException("'" + command + "' was answered " + answer);
+        String reply = process.send(command);
+        if (!reply.equals("ok")) {
+            throw new IOException("'" + command + "' was answered " + reply);
         }
     }
 

@@ -15,13 +15,13 @@ import java.util.List;
  */
 final class ChildProcess {
     /** Prefix of a reply. The JVM may print other lines. */
-    private static final String ANSWER = "= ";
+    private static final String REPLY = "= ";
 
     private final Workspace workspace;
     private final Path log;
     private final Process process;
-    private final BufferedWriter questions;
-    private final BufferedReader answers;
+    private final BufferedWriter requests;
+    private final BufferedReader replies;
 
     /** Starts {@code main} and writes its log to {@code log}. */
     ChildProcess(Workspace workspace, List<String> options, Class<?> main, List<String> arguments, Path log)
@@ -30,25 +30,25 @@ final class ChildProcess {
         this.log = log;
         this.process = workspace.start(
                 new ProcessBuilder(Workspace.java(options, main, arguments)).redirectError(log.toFile()));
-        this.questions = process.outputWriter(StandardCharsets.UTF_8);
-        this.answers = process.inputReader(StandardCharsets.UTF_8);
+        this.requests = process.outputWriter(StandardCharsets.UTF_8);
+        this.replies = process.inputReader(StandardCharsets.UTF_8);
     }
 
     /**
      * Sends a request and returns the reply. If the reply is missing or an error, throws an exception with the
      * process's log.
      */
-    String ask(String question) throws IOException {
-        questions.write(question + "\n");
-        questions.flush();
-        String line = answers.readLine();
-        while (line != null && !line.startsWith(ANSWER)) {
-            line = answers.readLine();
+    String send(String request) throws IOException {
+        requests.write(request + "\n");
+        requests.flush();
+        String line = replies.readLine();
+        while (line != null && !line.startsWith(REPLY)) {
+            line = replies.readLine();
         }
-        if (line == null || line.startsWith(ANSWER + "failed")) {
-            throw new IOException("'" + question + "' was answered " + line + "; log: " + Files.readString(log));
+        if (line == null || line.startsWith(REPLY + "failed")) {
+            throw new IOException("'" + request + "' was answered " + line + "; log: " + Files.readString(log));
         }
-        return line.substring(ANSWER.length());
+        return line.substring(REPLY.length());
     }
 
     long pid() {
@@ -67,22 +67,22 @@ final class ChildProcess {
 
     /** Handles one request, which is split into words. */
     @FunctionalInterface
-    interface Answerer {
-        String answer(List<String> words) throws Exception;
+    interface Handler {
+        String handle(List<String> words) throws Exception;
     }
 
     /** Runs in the child process. Replies to each line of standard input until the input ends. */
-    static void serve(PrintStream answers, Answerer answerer) throws IOException {
+    static void serve(PrintStream replies, Handler handler) throws IOException {
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-            String answer;
+            String reply;
             try {
-                answer = answerer.answer(List.of(line.split(" ", -1)));
+                reply = handler.handle(List.of(line.split(" ", -1)));
             } catch (Exception e) {
-                answer = "failed " + e;
+                reply = "failed " + e;
             }
-            answers.println(ANSWER + answer);
-            answers.flush();
+            replies.println(REPLY + reply);
+            replies.flush();
         }
     }
 }

@@ -13,12 +13,12 @@ import java.util.concurrent.locks.LockSupport;
  */
 final class CommitProbe {
     private static final int MAX_COMMITS = 1_000_000;
-    private static final long ANSWER_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(30);
+    private static final long REPLY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     private final FileReplication files;
     private final long spacingNanos;
     private final long[] latencies = new long[MAX_COMMITS];
-    private final AtomicInteger answered = new AtomicInteger();
+    private final AtomicInteger completed = new AtomicInteger();
     private final Thread thread = new Thread(this::submit, "commit-probe");
     private volatile boolean ended;
     private int submitted;
@@ -57,7 +57,7 @@ final class CommitProbe {
             var unused = files.awaitCurrent().whenComplete((result, failure) -> {
                 // A failed commit counts as an infinite latency, so that the result shows it.
                 latencies[number] = failure == null ? System.nanoTime() - due : Long.MAX_VALUE;
-                answered.incrementAndGet();
+                completed.incrementAndGet();
             });
         }
     }
@@ -66,12 +66,12 @@ final class CommitProbe {
     Latencies end() throws InterruptedException {
         ended = true;
         thread.join();
-        long until = System.nanoTime() + ANSWER_PATIENCE_NANOS;
-        while (answered.get() < submitted && System.nanoTime() < until) {
+        long until = System.nanoTime() + REPLY_TIMEOUT_NANOS;
+        while (completed.get() < submitted && System.nanoTime() < until) {
             TimeUnit.MILLISECONDS.sleep(5);
         }
-        if (answered.get() < submitted) {
-            throw new IllegalStateException((submitted - answered.get()) + " commits got no answer");
+        if (completed.get() < submitted) {
+            throw new IllegalStateException((submitted - completed.get()) + " commits got no answer");
         }
         long[] measured = Arrays.copyOf(latencies, submitted);
         return new Latencies(

@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 
 /** A group of bare Ratis servers, each in its own process. See {@link CounterMain}. */
 final class CounterGroup implements AutoCloseable {
-    private static final long LEADER_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(60);
+    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(60);
 
     private final List<ChildProcess> counters = new ArrayList<>();
     private final ChildProcess leader;
@@ -31,10 +31,10 @@ final class CounterGroup implements AutoCloseable {
     }
 
     private ChildProcess awaitLeader() throws IOException, InterruptedException {
-        long until = System.nanoTime() + LEADER_PATIENCE_NANOS;
+        long until = System.nanoTime() + LEADER_TIMEOUT_NANOS;
         while (System.nanoTime() < until) {
             for (ChildProcess counter : counters) {
-                if (Boolean.parseBoolean(counter.ask("leader"))) {
+                if (Boolean.parseBoolean(counter.send("leader"))) {
                     return counter;
                 }
             }
@@ -45,7 +45,7 @@ final class CounterGroup implements AutoCloseable {
 
     /** Latency of one increment, submitted at the leader. */
     long countNanos() throws IOException {
-        return Long.parseLong(leader.ask("count"));
+        return Long.parseLong(leader.send("count"));
     }
 
     @Override

@@ -31,7 +31,7 @@ final class CounterMain {
     private CounterMain() {}
 
     public static void main(String[] args) throws Exception {
-        PrintStream answers = System.out;
+        PrintStream replies = System.out;
         System.setOut(System.err);
         List<RaftPeer> peers = new ArrayList<>();
         for (String peer : List.of(args).subList(2, args.length)) {
@@ -54,7 +54,7 @@ final class CounterMain {
                         .setProperties(properties)
                         .build()) {
             server.start();
-            ChildProcess.serve(answers, words -> switch (words.get(0)) {
+            ChildProcess.serve(replies, words -> switch (words.get(0)) {
                 case "leader" ->
                     Boolean.toString(server.getDivision(GROUP).getInfo().isLeaderReady());
                 case "count" -> Long.toString(count(client));

@@ -50,20 +50,20 @@ final class LargeManifestBenchmark {
                 Duration.ofMinutes(5));
         List<String> peers = new ArrayList<>(List.of(ChildNode.newPeer(0)));
         ChildProcess leader = start("leader", peers.get(0));
-        SnapshotsBenchmark.await("a leader", () -> Boolean.parseBoolean(leader.ask("leader")));
+        SnapshotsBenchmark.await("a leader", () -> Boolean.parseBoolean(leader.send("leader")));
         for (String name : List.of("empty", "older")) {
             String peer = ChildNode.newPeer(peers.size());
             peers.add(peer);
             ChildProcess member = start(name, peer);
-            member.ask("count"); // waits until the node has started
+            member.send("count"); // waits until the node has started
             Runs<Joined> runs = Runs.of(1, 1, () -> {
                 long begun = System.nanoTime();
-                leader.ask("members " + String.join(" ", peers));
-                SnapshotsBenchmark.await("the manifest", () -> Long.parseLong(member.ask("count")) == files);
+                leader.send("members " + String.join(" ", peers));
+                SnapshotsBenchmark.await("the manifest", () -> Long.parseLong(member.send("count")) == files);
                 return new Joined(
                         (System.nanoTime() - begun) / 1e9,
-                        Long.parseLong(leader.ask("heap")),
-                        Long.parseLong(member.ask("heap")));
+                        Long.parseLong(leader.send("heap")),
+                        Long.parseLong(member.send("heap")));
             });
             report.addMeasured("join_3m_" + name + "_s", "s", "works", runs, Joined::seconds);
             report.addMeasured("join_3m_" + name + "_leader_heap_mb", "MB", "", runs, run -> run.leaderHeap() / 1e6);
@@ -105,7 +105,7 @@ final class LargeManifestBenchmark {
 
     /** One node: {@code DIRECTORY SELF FILES}. Handles {@code count}, {@code heap}, and the {@link NodeCommands}. */
     public static void main(String[] args) throws Exception {
-        PrintStream answers = System.out;
+        PrintStream replies = System.out;
         System.setOut(System.err);
         Path home = Path.of(args[0]);
         RaftPeer self = NodeMain.peer(args[1]);
@@ -123,10 +123,10 @@ final class LargeManifestBenchmark {
                         .build()) {
             NodeCommands commands = new NodeCommands(node, new PublishedFiles(), memory);
             node.start();
-            ChildProcess.serve(answers, words -> switch (words.get(0)) {
+            ChildProcess.serve(replies, words -> switch (words.get(0)) {
                 case "count" -> Long.toString(node.group().manifest().count());
                 case "heap" -> Long.toString(LiveHeap.used());
-                default -> commands.answer(words);
+                default -> commands.handle(words);
             });
         } finally {
             Reference.reachabilityFence(journal);

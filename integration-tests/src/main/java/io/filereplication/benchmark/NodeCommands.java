@@ -41,7 +41,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Times are {@link System#nanoTime()}. On Linux, all processes share this clock.
  */
 final class NodeCommands {
-    private static final int PATIENCE_SECONDS = 300;
+    private static final int TIMEOUT_SECONDS = 300;
     private static final int PAGE = 1_000;
 
     private final FileReplicationNode node;
@@ -55,7 +55,7 @@ final class NodeCommands {
         this.memory = memory;
     }
 
-    String answer(List<String> words) throws Exception {
+    String handle(List<String> words) throws Exception {
         List<String> arguments = words.subList(1, words.size());
         return switch (words.get(0)) {
             case "leader" -> Boolean.toString(isLeader());
@@ -69,7 +69,7 @@ final class NodeCommands {
                 yield "ok";
             }
             case "pause" -> {
-                var unused = node.files().awaitCurrent().get(PATIENCE_SECONDS, TimeUnit.SECONDS);
+                var unused = node.files().awaitCurrent().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
                 node.group().pausePulling();
                 yield "ok";
             }
@@ -96,7 +96,7 @@ final class NodeCommands {
             puts.add(node.files().putAsync(FilePath.of(pairs.get(i)), Path.of(pairs.get(i + 1)), Attributes.NONE));
         }
         for (CompletableFuture<FileEntry> put : puts) {
-            FileVersion unused = put.get(PATIENCE_SECONDS, TimeUnit.SECONDS).version();
+            FileVersion unused = put.get(TIMEOUT_SECONDS, TimeUnit.SECONDS).version();
         }
         return "ok";
     }
@@ -113,7 +113,7 @@ final class NodeCommands {
 
     private String register(String prefix) throws Exception {
         TreeResult result =
-                node.files().registerTreeAsync(prefix + "/", Attributes.NONE).get(PATIENCE_SECONDS, TimeUnit.SECONDS);
+                node.files().registerTreeAsync(prefix + "/", Attributes.NONE).get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
         return result.failed() == 0 ? "ok" : result.toString();
     }
 
@@ -123,7 +123,7 @@ final class NodeCommands {
                 page = page(prefix, page.get(page.size() - 1).path())) {
             try (FileChange change = node.files().change()) {
                 page.forEach(entry -> change.delete(entry.path()));
-                List<FileEntry> unused = change.commitAsync().get(PATIENCE_SECONDS, TimeUnit.SECONDS);
+                List<FileEntry> unused = change.commitAsync().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
             }
         }
         return "ok";
@@ -135,11 +135,11 @@ final class NodeCommands {
 
     private String members(List<String> peers) throws IOException {
         List<RaftPeer> members = peers.stream().map(NodeMain::peer).toList();
-        RaftProperties patient = NodeMain.properties();
-        RaftClientConfigKeys.Rpc.setRequestTimeout(patient, TimeDuration.valueOf(PATIENCE_SECONDS, TimeUnit.SECONDS));
+        RaftProperties properties = NodeMain.properties();
+        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, TimeDuration.valueOf(TIMEOUT_SECONDS, TimeUnit.SECONDS));
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(node.server().getDivision(NodeMain.GROUP).getGroup())
-                .setProperties(patient)
+                .setProperties(properties)
                 .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         100, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS)))
                 .build()) {

@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Nodes of one group, each in its own process. Files are put on the leader, and the other nodes pull them. */
 final class NodeGroup implements AutoCloseable {
-    private static final long LEADER_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(60);
+    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(60);
 
     private final Workspace workspace;
     private final Path directory;
@@ -47,7 +47,7 @@ final class NodeGroup implements AutoCloseable {
     }
 
     private ChildNode awaitLeader() throws IOException, InterruptedException {
-        long until = System.nanoTime() + LEADER_PATIENCE_NANOS;
+        long until = System.nanoTime() + LEADER_TIMEOUT_NANOS;
         while (System.nanoTime() < until) {
             for (ChildNode node : nodes) {
                 if (node.leads()) {

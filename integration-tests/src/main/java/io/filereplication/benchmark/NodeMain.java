@@ -25,7 +25,7 @@ final class NodeMain {
     private NodeMain() {}
 
     public static void main(String[] args) throws Exception {
-        PrintStream answers = System.out;
+        PrintStream replies = System.out;
         System.setOut(System.err);
         Path directory = Path.of(args[0]);
         List<RaftPeer> founders = new ArrayList<>();
@@ -46,7 +46,7 @@ final class NodeMain {
                         .build()) {
             NodeCommands commands = new NodeCommands(node, published, memory);
             node.start();
-            ChildProcess.serve(answers, commands::answer);
+            ChildProcess.serve(replies, commands::handle);
         }
         System.exit(0);
     }

@@ -6,7 +6,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Counts the files that a node publishes. Thread-safe. */
 final class PublishedFiles implements FileEvents {
-    private static final long PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(300);
+    private static final long TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(300);
 
     private int count;
     private long lastNanos;
@@ -29,7 +29,7 @@ final class PublishedFiles implements FileEvents {
 
     /** Waits until {@code wanted} files were published since the last call. Returns the time of the last one. */
     synchronized long awaitNanos(int wanted) throws InterruptedException {
-        long until = System.nanoTime() + PATIENCE_NANOS;
+        long until = System.nanoTime() + TIMEOUT_NANOS;
         while (count < wanted) {
             long left = TimeUnit.NANOSECONDS.toMillis(until - System.nanoTime());
             if (left <= 0) {

@@ -25,7 +25,7 @@ import org.apache.ratis.util.TimeDuration;
  */
 final class Registrations implements AutoCloseable {
     private static final long SNAPSHOT_EVERY = 100_000;
-    private static final long LEADER_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(30);
+    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     private final ManifestCluster cluster;
     private final ThreadScheduler scheduler = new ThreadScheduler("benchmark-client", 2);
@@ -45,7 +45,7 @@ final class Registrations implements AutoCloseable {
     }
 
     private int awaitLeader() throws IOException, InterruptedException {
-        long until = System.nanoTime() + LEADER_PATIENCE_NANOS;
+        long until = System.nanoTime() + LEADER_TIMEOUT_NANOS;
         while (cluster.leader() < 0) {
             if (System.nanoTime() > until) {
                 throw new IOException("The group has no leader");
@@ -62,13 +62,13 @@ final class Registrations implements AutoCloseable {
         for (int i = 0; i < count; i++) {
             changes.add(ManifestEntries.register(next++));
         }
-        List<CompletableFuture<ChangeResult>> answers = new ArrayList<>(count);
+        List<CompletableFuture<ChangeResult>> replies = new ArrayList<>(count);
         long began = System.nanoTime();
         for (Change change : changes) {
-            answers.add(writer.submit(change).response());
+            replies.add(writer.submit(change).response());
         }
-        for (CompletableFuture<ChangeResult> answer : answers) {
-            ChangeResult result = answer.get(60, TimeUnit.SECONDS);
+        for (CompletableFuture<ChangeResult> reply : replies) {
+            ChangeResult result = reply.get(60, TimeUnit.SECONDS);
             if (result.outcome() != Outcome.DONE) {
                 throw new IllegalStateException("A registration was answered " + result);
             }

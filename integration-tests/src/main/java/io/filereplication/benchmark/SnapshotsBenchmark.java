@@ -16,7 +16,7 @@ import java.util.stream.Stream;
  * Ratis itself and from the plugin. Both use the same files of the same leader. The member is a listener, so the group needs no third process.
  */
 final class SnapshotsBenchmark {
-    private static final long PATIENCE_NANOS = TimeUnit.MINUTES.toNanos(6);
+    private static final long TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(6);
     private static final int POLL_MILLIS = 20;
 
     private final Workspace workspace;
@@ -86,9 +86,9 @@ final class SnapshotsBenchmark {
 
     private void write(int count) throws Exception {
         try (Server leader = leader(false)) {
-            leader.ask("write " + values + " " + count);
+            leader.send("write " + values + " " + count);
             values += count;
-            snapshot = Long.parseLong(leader.ask("snapshot"));
+            snapshot = Long.parseLong(leader.send("snapshot"));
             // Ratis deletes log files in the background.
             await(
                     "the purge",
@@ -127,9 +127,9 @@ final class SnapshotsBenchmark {
     private Unbroken unbroken(boolean ships) throws Exception {
         Workspace.delete(memberHome(ships));
         try (Server leader = leader(ships)) {
-            leader.ask("measure");
+            leader.send("measure");
             long sent = sentToInstall(leader, ships);
-            return new Unbroken(Long.parseLong(leader.ask("heap")), sent);
+            return new Unbroken(Long.parseLong(leader.send("heap")), sent);
         }
     }
 
@@ -171,10 +171,10 @@ final class SnapshotsBenchmark {
             await("the installation", () -> {
                 leader.requireMemory();
                 member.requireMemory();
-                return Long.parseLong(member.ask("applied")) >= snapshot;
+                return Long.parseLong(member.send("applied")) >= snapshot;
             });
-            double seconds = Long.parseLong(member.ask("nanos")) / 1e9;
-            if (!Boolean.parseBoolean(member.ask("has " + (values - 1)))) {
+            double seconds = Long.parseLong(member.send("nanos")) / 1e9;
+            if (!Boolean.parseBoolean(member.send("has " + (values - 1)))) {
                 throw new IOException("The member does not have the last value");
             }
             return seconds;
@@ -187,7 +187,7 @@ final class SnapshotsBenchmark {
      */
     private Server leader(boolean ships) throws Exception {
         Server leader = new Server(leaderHome, leaderPeer, ships);
-        await("a leader", () -> Boolean.parseBoolean(leader.ask("leader")));
+        await("a leader", () -> Boolean.parseBoolean(leader.send("leader")));
         if (ships) {
             await("the offer of the snapshot", () -> {
                 try (Stream<Path> lists =
@@ -202,7 +202,7 @@ final class SnapshotsBenchmark {
     static void await(String what, Callable<Boolean> condition) throws Exception {
         long begun = System.nanoTime();
         while (!condition.call()) {
-            if (System.nanoTime() - begun > PATIENCE_NANOS) {
+            if (System.nanoTime() - begun > TIMEOUT_NANOS) {
                 throw new IOException("Waited too long for " + what);
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
@@ -260,8 +260,8 @@ final class SnapshotsBenchmark {
                     log);
         }
 
-        String ask(String question) throws IOException {
-            return process.ask(question);
+        String send(String request) throws IOException {
+            return process.send(request);
         }
 
         void requireMemory() throws IOException {

@@ -68,7 +68,7 @@ final class StoreMain {
     private StoreMain() {}
 
     public static void main(String[] args) throws Exception {
-        PrintStream answers = System.out;
+        PrintStream replies = System.out;
         System.setOut(System.err);
         Path directory = Path.of(args[0]);
         boolean ships = Boolean.parseBoolean(args[1]);
@@ -112,7 +112,7 @@ final class StoreMain {
                         .setRaftGroup(RaftGroup.valueOf(GROUP, self))
                         .setProperties(properties)
                         .build()) {
-            ChildProcess.serve(answers, words -> switch (words.get(0)) {
+            ChildProcess.serve(replies, words -> switch (words.get(0)) {
                 case "leader" ->
                     Boolean.toString(server.getDivision(GROUP).getInfo().isLeaderReady());
                 case "write" -> write(client, Integer.parseInt(words.get(1)), Integer.parseInt(words.get(2)));

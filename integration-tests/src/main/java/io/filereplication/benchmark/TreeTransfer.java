@@ -18,7 +18,7 @@ import java.util.concurrent.TimeUnit;
  * tools. It ends when the last file is verified, fsynced and at its path. Each run has new paths, so no node has a file already.
  */
 final class TreeTransfer implements AutoCloseable {
-    private static final long REMOVAL_PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(120);
+    private static final long REMOVAL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(120);
     /** After so many deletes, ext4 creates files slowly for minutes, because it skips the inodes that were freed recently. */
     private static final int MANY_FILES = 10_000;
 
@@ -161,7 +161,7 @@ final class TreeTransfer implements AutoCloseable {
     /** Deletes the tree from the manifest, and waits until its paths are gone on all nodes. */
     private void unregister(String name) throws IOException, InterruptedException {
         nodes.leader().delete(name);
-        long until = System.nanoTime() + REMOVAL_PATIENCE_NANOS;
+        long until = System.nanoTime() + REMOVAL_TIMEOUT_NANOS;
         for (ChildNode node : List.of(nodes.leader(), warm(), fresh())) {
             while (Files.exists(node.files().resolve(name))) {
                 if (System.nanoTime() > until) {

@@ -137,7 +137,7 @@ public final class Demo {
             } else if (!away.isEmpty() && i >= back) {
                 nodes.restart(away);
                 // The next command may go to this node.
-                nodes.awaitWell(away);
+                nodes.awaitHealthy(away);
                 away = "";
             }
             String gone = away;
@@ -196,7 +196,7 @@ public final class Demo {
     }
 
     private boolean summary(Nodes nodes) throws IOException, InterruptedException {
-        nodes.awaitWell(NODES.get(0));
+        nodes.awaitHealthy(NODES.get(0));
         for (String id : NODES) {
             nodes.on(id, "verify");
         }

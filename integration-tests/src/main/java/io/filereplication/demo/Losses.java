@@ -53,7 +53,7 @@ public final class Losses {
                 } else {
                     nodes.restart(origin);
                 }
-                nodes.awaitWell(other);
+                nodes.awaitHealthy(other);
                 if (i % REPLACED_EVERY == 0) {
                     out.println(i + " losses of a disk, " + lost + " lost files");
                 }

@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  */
 final class Nodes implements AutoCloseable {
     /** Timeout of a command, and of the wait for a healthy cluster. */
-    private static final Duration PATIENCE = Duration.ofMinutes(3);
+    private static final Duration TIMEOUT = Duration.ofMinutes(3);
 
     private static final int SHOWN_LOG_LINES = 15;
 
@@ -68,7 +68,7 @@ final class Nodes implements AutoCloseable {
         for (String id : ids) {
             start(id, peers);
         }
-        awaitWell(ids.get(0));
+        awaitHealthy(ids.get(0));
     }
 
     /** Restarts a member. */
@@ -127,7 +127,7 @@ final class Nodes implements AutoCloseable {
     private String run(String... arguments) throws IOException, InterruptedException {
         Path output = Files.createTempFile(directory, "command", ".log");
         Process process = process(List.of(arguments), output);
-        boolean ended = process.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS);
+        boolean ended = process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         process.destroyForcibly();
         String said = Files.readString(output);
         Files.delete(output);
@@ -151,8 +151,8 @@ final class Nodes implements AutoCloseable {
     }
 
     /** Waits until {@code status --check} on this node succeeds for all members. */
-    void awaitWell(String id) throws IOException, InterruptedException {
-        long end = System.nanoTime() + PATIENCE.toNanos();
+    void awaitHealthy(String id) throws IOException, InterruptedException {
+        long end = System.nanoTime() + TIMEOUT.toNanos();
         while (true) {
             try {
                 on(id, "status", "--check");

@@ -42,7 +42,7 @@ final class Reader extends Thread {
             }
             while (!ends) {
                 if (Files.exists(directory.resolve(SALES))) {
-                    look(duckdb);
+                    query(duckdb);
                 }
                 Thread.sleep(PAUSE_MILLIS);
             }
@@ -53,7 +53,7 @@ final class Reader extends Thread {
         }
     }
 
-    private void look(Connection duckdb) throws IOException {
+    private void query(Connection duckdb) throws IOException {
         boolean isRight;
         // Resolves the link once for each query, so that the query reads the files of one view.
         String files = directory.toRealPath().resolve(SALES) + "/*.parquet";

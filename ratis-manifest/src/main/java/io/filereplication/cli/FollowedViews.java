@@ -93,7 +93,7 @@ final class FollowedViews {
      * Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. If that fails, for
      * example on a full disk, deletes the view.
      */
-    void lead(Path view) throws IOException {
+    void makeCurrent(Path view) throws IOException {
         Path link = directory.resolve("." + CURRENT);
         try {
             Files.deleteIfExists(link);

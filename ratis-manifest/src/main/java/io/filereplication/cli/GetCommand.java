@@ -79,7 +79,7 @@ final class GetCommand extends ControlCommand {
                     reception.accept(reply);
                     streams.requireWritten();
                 });
-                reception.requireWhole(wanted);
+                reception.requireVerified(wanted);
                 return ExitCode.OK.number();
             }
             Path to = target != null ? target : Path.of(path.substring(path.lastIndexOf('/') + 1));
@@ -118,7 +118,7 @@ final class GetCommand extends ControlCommand {
                     FileChannel.open(partial, StandardOpenOption.WRITE, StandardOpenOption.CREATE_NEW)) {
                 reception = new Reception(Channels.newOutputStream(channel), progress);
                 client.run(request(wanted), reception);
-                reception.requireWhole(wanted);
+                reception.requireVerified(wanted);
                 channel.force(true);
             }
             if (force) {
@@ -179,7 +179,7 @@ final class GetCommand extends ControlCommand {
             progress.show("getting", received, content.getSizeBytes(), true);
         }
 
-        void requireWhole(FilePath wanted) throws CommandFailure {
+        void requireVerified(FilePath wanted) throws CommandFailure {
             Sha256 whole = Sha256.of(digest.digest());
             if (received != content.getSizeBytes()
                     || !content.getSha256().equals(ByteString.copyFrom(whole.toBytes()))) {

@@ -24,14 +24,14 @@ final class GroupStatus {
     }
 
     /** {@code due} is a log index that every member should have applied by now, or -1. */
-    static GroupStatus of(List<MemberProto> answers, long due) {
+    static GroupStatus of(List<MemberProto> replies, long due) {
         Map<NodeId, MemberAnswer<NodeStatus>> all = new LinkedHashMap<>();
-        for (MemberProto answer : answers) {
+        for (MemberProto reply : replies) {
             all.put(
-                    NodeId.of(answer.getId()),
-                    answer.hasAnswer()
-                            ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(answer.getAnswer()))
-                            : new MemberAnswer.Silent<>(answer.getReason()));
+                    NodeId.of(reply.getId()),
+                    reply.hasStatus()
+                            ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(reply.getStatus()))
+                            : new MemberAnswer.Silent<>(reply.getReason()));
         }
         return new GroupStatus(new GroupOverview(all, Set.of(), due));
     }
@@ -46,9 +46,9 @@ final class GroupStatus {
         return group.hasApplied(index);
     }
 
-    /** See {@link GroupOverview#isWell}. */
-    boolean isWell() {
-        return group.isWell();
+    /** See {@link GroupOverview#isHealthy}. */
+    boolean isHealthy() {
+        return group.isHealthy();
     }
 
     List<String> lines(boolean json) {
@@ -95,7 +95,7 @@ final class GroupStatus {
         group.nodes().forEach((id, node) -> members.add(json(node)));
         group.silent()
                 .forEach((id, reason) -> members.add(ordered("id", id.value(), "answers", false, "reason", reason)));
-        return ordered("committed_index", committedIndex(), "well", isWell(), "members", members);
+        return ordered("committed_index", committedIndex(), "well", isHealthy(), "members", members);
     }
 
     private Map<String, Object> json(NodeStatus node) {

@@ -27,7 +27,7 @@ import picocli.CommandLine.Option;
         mixinStandardHelpOptions = true)
 final class NodeCommand implements Callable<Integer> {
     private final Streams streams;
-    private final CountDownLatch told = new CountDownLatch(1);
+    private final CountDownLatch terminated = new CountDownLatch(1);
 
     @Mixin
     private final SettingsOptions options = new SettingsOptions();
@@ -44,7 +44,7 @@ final class NodeCommand implements Callable<Integer> {
     public Integer call() throws CommandFailure, InterruptedException {
         Arguments.requireUtf8Locale();
         NodeSettings settings = options.settings();
-        Termination.listen(told::countDown);
+        Termination.listen(terminated::countDown);
         for (NodeSettings next = settings; next != null; next = run(next)) {
             settings = next;
         }
@@ -88,7 +88,7 @@ final class NodeCommand implements Callable<Integer> {
                                     : ", HTTP at " + address.getAddress().getHostAddress() + ":" + address.getPort())
                             + ", commands with --dir " + options.directory());
             streams.out().flush();
-            while (!told.await(1, TimeUnit.SECONDS)) {
+            while (!terminated.await(1, TimeUnit.SECONDS)) {
                 Optional<FileReplicationNode.Refusal> refusal = node.refusal();
                 if (refusal.isPresent()) {
                     return refusal;

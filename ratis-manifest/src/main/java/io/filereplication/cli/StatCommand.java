@@ -100,13 +100,13 @@ final class StatCommand extends ControlCommand {
     private static Map<String, Object> json(FileEntry entry, MemberProto member) {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("id", member.getId());
-        if (member.hasAnswer()) {
-            FileStatus said = StatusMessages.decodeFile(member.getAnswer());
+        if (member.hasStatus()) {
+            FileStatus status = StatusMessages.decodeFile(member.getStatus());
             json.put("answers", true);
-            json.put("holds", said.holds(entry.contentLsn()));
-            json.put("held_version", text(said.held()));
-            json.put("registered_version", text(said.registered()));
-            json.put("applied_index", said.appliedIndex());
+            json.put("holds", status.holds(entry.contentLsn()));
+            json.put("held_version", text(status.held()));
+            json.put("registered_version", text(status.registered()));
+            json.put("applied_index", status.appliedIndex());
         } else {
             json.put("answers", false);
             json.put("reason", member.getReason());
@@ -119,16 +119,16 @@ final class StatCommand extends ControlCommand {
     }
 
     private static String holding(FileEntry entry, MemberProto member) {
-        if (!member.hasAnswer()) {
+        if (!member.hasStatus()) {
             return "does not answer: " + member.getReason();
         }
-        FileStatus said = StatusMessages.decodeFile(member.getAnswer());
-        if (said.holds(entry.contentLsn())) {
+        FileStatus status = StatusMessages.decodeFile(member.getStatus());
+        if (status.holds(entry.contentLsn())) {
             return "holds it";
         }
-        if (said.appliedIndex() < entry.contentLsn().index()) {
+        if (status.appliedIndex() < entry.contentLsn().index()) {
             return "has not applied this version yet";
         }
-        return said.held() == null ? "does not hold it" : "holds version " + said.held();
+        return status.held() == null ? "does not hold it" : "holds version " + status.held();
     }
 }

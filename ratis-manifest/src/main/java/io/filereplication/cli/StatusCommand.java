@@ -57,18 +57,18 @@ final class StatusCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         if (watch == null) {
-            GroupStatus group = askUntilApplied();
+            GroupStatus group = pollUntilApplied();
             show(group);
             streams.requireWritten();
-            return (!check || group.isWell() ? ExitCode.OK : ExitCode.NOT_WELL).number();
+            return (!check || group.isHealthy() ? ExitCode.OK : ExitCode.NOT_WELL).number();
         }
-        GroupStatus group = ask(-1);
+        GroupStatus group = poll(-1);
         clear();
         show(group);
         // An error means that nobody reads the output any more.
         while (!streams.out().checkError()) {
             TimeUnit.MILLISECONDS.sleep(watch.toMillis());
-            group = lookAgain(group);
+            group = refresh(group);
         }
         return ExitCode.OK.number();
     }
@@ -77,21 +77,21 @@ final class StatusCommand extends ControlCommand {
      * Polls until all members have applied the present commit index, or until the timeout. A member that makes no
      * progress is then reported.
      */
-    private GroupStatus askUntilApplied() throws CommandFailure, InterruptedException {
+    private GroupStatus pollUntilApplied() throws CommandFailure, InterruptedException {
         long end = System.nanoTime() + timeout.toNanos();
-        GroupStatus group = ask(-1);
+        GroupStatus group = poll(-1);
         long due = group.committedIndex();
         while (!group.hasApplied(due) && System.nanoTime() - end < 0) {
             TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
-            group = ask(due);
+            group = poll(due);
         }
         return group;
     }
 
     /** Polls again. The watch continues if the node is unreachable, because the user may be waiting for its restart. */
-    private GroupStatus lookAgain(GroupStatus before) {
+    private GroupStatus refresh(GroupStatus before) {
         try {
-            GroupStatus group = ask(before.committedIndex());
+            GroupStatus group = poll(before.committedIndex());
             clear();
             show(group);
             return group;
@@ -114,16 +114,16 @@ final class StatusCommand extends ControlCommand {
         streams.out().flush();
     }
 
-    private GroupStatus ask(long due) throws CommandFailure {
-        List<MemberProto> answers = new ArrayList<>();
+    private GroupStatus poll(long due) throws CommandFailure {
+        List<MemberProto> replies = new ArrayList<>();
         try (ControlClient client = node.connect()) {
             client.run(
                     RequestProto.newBuilder()
                             .setStatus(MembersProto.newBuilder()
                                     .setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis())))
                             .build(),
-                    reply -> answers.add(reply.getMember()));
+                    reply -> replies.add(reply.getMember()));
         }
-        return GroupStatus.of(answers, due);
+        return GroupStatus.of(replies, due);
     }
 }

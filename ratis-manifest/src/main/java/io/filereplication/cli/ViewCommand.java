@@ -82,7 +82,7 @@ final class ViewCommand extends ControlCommand {
                 last = made.getOrDefault("switch", 0L);
                 isAway = false;
                 if (made.containsKey("files")) {
-                    views.lead(next);
+                    views.makeCurrent(next);
                     print(next, made);
                 }
             } catch (CommandFailure e) {

@@ -149,12 +149,12 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
 
     /** Sends the query to {@code member} only, as a stale read, which needs no leader. */
     @Override
-    public CompletableFuture<ByteString> ask(NodeId member, ByteString query) {
-        return send(member, query)
+    public CompletableFuture<ByteString> send(NodeId member, ByteString query) {
+        return sendStaleRead(member, query)
                 // If a connection broke while it was idle, the next request fails. So it is sent again on a new
                 // connection.
                 .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof AlreadyClosedException
-                        ? send(member, query)
+                        ? sendStaleRead(member, query)
                         : CompletableFuture.failedFuture(failure))
                 .exceptionally(failure -> {
                     throw new CompletionException(
@@ -180,7 +180,7 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         return Reasons.of(root);
     }
 
-    private CompletableFuture<RaftClientReply> send(NodeId member, ByteString query) {
+    private CompletableFuture<RaftClientReply> sendStaleRead(NodeId member, ByteString query) {
         RaftClient client;
         try {
             client = client();

@@ -46,7 +46,7 @@ final class Bootstrap {
     void add(NodeId member, MemberLog said) {
         MemberLog before = responses.get(member);
         boolean cannotTell =
-                !said.isBegun() && said.history() == null && said.members().isEmpty();
+                !said.hasEntries() && said.history() == null && said.members().isEmpty();
         if (!cannotTell && (before == null || hasHistory(said) || !hasHistory(before))) {
             responses.put(member, said);
         }
@@ -116,16 +116,18 @@ final class Bootstrap {
 
     /** A log without any writer session contains no change, so a new group may overwrite it. */
     private static boolean hasHistory(MemberLog said) {
-        return said.isBegun()
+        return said.hasEntries()
                 && !("".equals(said.history()) && said.nextHistory().isEmpty());
     }
 
     /** A node opens its first writer session only after it has a log entry. A node that is not an initial member is added only after it has the log. */
     private boolean wasMember(MemberLog said) {
         if (!isIn(said)) {
-            return joins && said.hasAsker();
+            return joins && said.hasRequester();
         }
-        return said.hasAsker() || others.isEmpty() || (formerHistory != null && formerHistory.equals(said.history()));
+        return said.hasRequester()
+                || others.isEmpty()
+                || (formerHistory != null && formerHistory.equals(said.history()));
     }
 
     private boolean isIn(MemberLog said) {

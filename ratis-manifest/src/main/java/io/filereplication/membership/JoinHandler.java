@@ -2,7 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
-import io.filereplication.status.JoinAnswer;
+import io.filereplication.status.JoinReply;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
@@ -67,17 +67,17 @@ public final class JoinHandler {
     }
 
     /** Begins to add {@code asking} if no other node is being added, and says how far that is. */
-    public synchronized JoinAnswer ask(RaftPeer asking) {
+    public synchronized JoinReply ask(RaftPeer asking) {
         if (!asking.getId().equals(joining)) {
             if (isWorking) {
-                return new JoinAnswer("it adds " + joining + " first", true);
+                return new JoinReply("it adds " + joining + " first", true);
             }
             joining = asking.getId();
             state = "it begins";
             isWorking = true;
             time.executeSoon(() -> add(asking));
         }
-        JoinAnswer answer = new JoinAnswer(state, isWorking);
+        JoinReply answer = new JoinReply(state, isWorking);
         if (!isWorking) {
             // The node has heard the result. Its next request is a new one.
             joining = null;

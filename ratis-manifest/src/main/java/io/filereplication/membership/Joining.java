@@ -3,7 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
-import io.filereplication.status.JoinAnswer;
+import io.filereplication.status.JoinReply;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -35,7 +35,7 @@ public final class Joining {
 
     private final Path marker;
     private final Supplier<List<NodeId>> listed;
-    private final Function<NodeId, CompletableFuture<JoinAnswer>> ask;
+    private final Function<NodeId, CompletableFuture<JoinReply>> ask;
     private final BooleanSupplier isMember;
     private final Scheduler time;
     private final NodeLog log;
@@ -52,7 +52,7 @@ public final class Joining {
     public Joining(
             Path marker,
             Supplier<List<NodeId>> listed,
-            Function<NodeId, CompletableFuture<JoinAnswer>> ask,
+            Function<NodeId, CompletableFuture<JoinReply>> ask,
             BooleanSupplier isMember,
             Scheduler time,
             NodeLog log) {
@@ -143,7 +143,7 @@ public final class Joining {
         }
     }
 
-    private static String sentence(NodeId member, @Nullable JoinAnswer answer, @Nullable Throwable failure) {
+    private static String sentence(NodeId member, @Nullable JoinReply answer, @Nullable Throwable failure) {
         if (answer == null) {
             return member + " does not answer: " + Reasons.of(failure);
         }

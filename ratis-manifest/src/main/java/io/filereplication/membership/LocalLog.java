@@ -144,16 +144,16 @@ final class LocalLog {
     }
 
     /**
-     * Returns the response to {@code asker}'s request about this log.
+     * Returns the response to {@code requester}'s request about this log.
      *
      * @param isCurrent true if the manifest has every change that was committed before this process started
      */
-    MemberLog describe(NodeId asker, boolean isCurrent, boolean abstains, List<Commit> commits) {
+    MemberLog describe(NodeId requester, boolean isCurrent, boolean abstains, List<Commit> commits) {
         UUID history = history();
         UUID next = history != null ? null : expectedHistory();
         // Read before the session, which may be in the entries that the manifest still lacks.
         boolean knowsSessions = isCurrent || division.getInfo().isLeaderReady();
-        Session session = manifest.session(asker);
+        Session session = manifest.session(requester);
         return new MemberLog(
                 self,
                 log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0,

@@ -258,14 +258,14 @@ public final class LogIdentity {
             }
 
             @Override
-            public CompletableFuture<ByteString> ask(NodeId member, ByteString request) {
-                return send(member, request);
+            public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+                return LogIdentity.this.send(member, request);
             }
         };
     }
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
-        return client.ask(member, request).whenComplete((response, failure) -> {
+        return client.send(member, request).whenComplete((response, failure) -> {
             if (failure == null) {
                 respondedNanos.put(member, time.nanoTime());
             }

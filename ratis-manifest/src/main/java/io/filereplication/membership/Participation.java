@@ -283,7 +283,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             removedBy = null;
         }
         if (said != null && !log.isEmpty() && (history == null || said.fits(history.toString()))) {
-            if (!isCurrent && said.askerIndex() > Math.max(startIndex, log.commitIndex())) {
+            if (!isCurrent && said.requesterIndex() > Math.max(startIndex, log.commitIndex())) {
                 return rolledBack(said);
             }
             if (enrollment != null && history != null && said.hasLeader() && !log.hasLeader()) {
@@ -300,15 +300,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (isReadmitted) {
             return new Standing(
                     Kind.RECOVERING,
-                    "The Raft directory is older than it was: " + self + " had entry " + said.askerIndex()
+                    "The Raft directory is older than it was: " + self + " had entry " + said.requesterIndex()
                             + ". This node does not vote until a leader has brought it up to date");
         }
-        lostIndex = said.askerIndex();
+        lostIndex = said.requesterIndex();
         return new Standing(
                 Kind.LOST,
                 "The Raft directory is older than it was: its log ends at entry " + startIndex + ", but " + self
                         + " had entry "
-                        + said.askerIndex() + ", as " + said.id()
+                        + said.requesterIndex() + ", as " + said.id()
                         + " confirms. A node that lost a part of its log must not vote again: "
                         + Standing.newId(self));
     }
@@ -321,13 +321,13 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return !standing.is(Kind.VOTING) && !isNew;
     }
 
-    /** Returns the response to {@code asker}'s request about this node's log. */
-    public MemberLog describe(NodeId asker) {
+    /** Returns the response to {@code requester}'s request about this node's log. */
+    public MemberLog describe(NodeId requester) {
         updateIfStarting();
         LocalLog log = local;
         return log == null
                 ? MemberLog.unknown(self)
-                : log.describe(asker, host.isCurrent().getAsBoolean(), abstains(), witness.commits(log.history()));
+                : log.describe(requester, host.isCurrent().getAsBoolean(), abstains(), witness.commits(log.history()));
     }
 
     private void updateIfStarting() {

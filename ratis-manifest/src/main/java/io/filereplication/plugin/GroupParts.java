@@ -43,7 +43,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.FileServer;
-import io.filereplication.status.JoinAnswer;
+import io.filereplication.status.JoinReply;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.Members;
@@ -364,7 +364,7 @@ final class GroupParts implements AutoCloseable {
         return new Joining(
                 own.joinMarker(),
                 () -> List.copyOf(known.others()),
-                member -> known.ask(member, request).thenApply(StatusMessages::decodeJoin),
+                member -> known.send(member, request).thenApply(StatusMessages::decodeJoin),
                 // The configuration of a removed node may still contain it.
                 () -> isCurrent() && members.isCommittedMember(own.self().getId()),
                 pullScheduler,
@@ -481,10 +481,10 @@ final class GroupParts implements AutoCloseable {
 
     /** Answers a member's question; see {@link ReplicatedGroup#answer}. */
     Optional<ByteString> answer(ByteString question) {
-        return status.answer(
+        return status.handle(
                 question,
                 participation::describe,
-                peer -> joinHandler == null ? JoinAnswer.NONE : joinHandler.ask(peer));
+                peer -> joinHandler == null ? JoinReply.NONE : joinHandler.ask(peer));
     }
 
     RaftHealth raft() {

@@ -31,7 +31,7 @@ record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transpo
     @Override
     public CompletableFuture<Optional<String>> of(NodeId member) {
         return transport
-                .ask(member, StatusMessages.requestLog(self))
+                .send(member, StatusMessages.requestLog(self))
                 .thenApply(response ->
                         Optional.ofNullable(StatusMessages.decodeLog(response).history()))
                 .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)

@@ -261,7 +261,7 @@ final class RatisGroup implements MemberChange.Group {
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
         return member.equals(self)
                 ? CompletableFuture.completedFuture(here.answer(request).orElseThrow())
-                : here.histories().transport(List::of).ask(member, request);
+                : here.histories().transport(List::of).send(member, request);
     }
 
     @Override

@@ -6,7 +6,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.status.proto.StatusProtocol.ExcludedProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.PathsProto;
-import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.BitSet;
@@ -54,7 +54,7 @@ public final class Exclusions {
         }
         List<CompletableFuture<FileStatus>> files = paths.stream()
                 .map(path ->
-                        transport.apply(member, StatusMessages.question(path)).thenApply(StatusMessages::decodeFile))
+                        transport.apply(member, StatusMessages.request(path)).thenApply(StatusMessages::decodeFile))
                 .toList();
         await(CompletableFuture.allOf(files.toArray(CompletableFuture[]::new)));
         BitSet excluded = new BitSet();
@@ -68,7 +68,7 @@ public final class Exclusions {
     private NodeStatusProto request(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
         PathsProto.Builder wanted = PathsProto.newBuilder();
         paths.forEach(path -> wanted.addPaths(ByteString.copyFrom(path.toUtf8())));
-        ByteString request = QuestionProto.newBuilder()
+        ByteString request = StatusRequestProto.newBuilder()
                 .setMagic(StatusMessages.MAGIC)
                 .setExcluded(wanted)
                 .build()

@@ -21,12 +21,12 @@ public final class GroupOverview {
      * @param strangers members whose logs have another history, so that their log indexes mean nothing here
      * @param due a log index that every member should have applied by now, or -1
      */
-    public GroupOverview(Map<NodeId, MemberAnswer<NodeStatus>> answers, Set<NodeId> strangers, long due) {
-        answers.forEach((id, answer) -> {
-            if (answer instanceof MemberAnswer.Answered<NodeStatus> answered) {
+    public GroupOverview(Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, long due) {
+        replies.forEach((id, reply) -> {
+            if (reply instanceof MemberAnswer.Answered<NodeStatus> answered) {
                 nodes.put(id, answered.said());
             } else {
-                silent.put(id, answer instanceof MemberAnswer.Silent<?> none ? none.reason() : "no answer");
+                silent.put(id, reply instanceof MemberAnswer.Silent<?> none ? none.reason() : "no answer");
             }
         });
         this.strangers = Set.copyOf(strangers);
@@ -77,7 +77,7 @@ public final class GroupOverview {
     }
 
     /** Returns true if nothing needs attention. */
-    public boolean isWell() {
+    public boolean isHealthy() {
         return silent.isEmpty()
                 && strangers.isEmpty()
                 && hasApplied(due)

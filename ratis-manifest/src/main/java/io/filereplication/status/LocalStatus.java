@@ -94,11 +94,11 @@ public final class LocalStatus {
      * reply to a request that only a newer build knows. {@code log} and {@code joins} handle the requests about
      * membership, and must not block.
      */
-    public Optional<ByteString> answer(
-            ByteString question, Function<NodeId, MemberLog> log, Function<RaftPeer, JoinAnswer> joins) {
-        return Optional.ofNullable(StatusMessages.parseQuestion(question))
-                .map(asked -> StatusMessages.answer(
-                        asked,
+    public Optional<ByteString> handle(
+            ByteString request, Function<NodeId, MemberLog> log, Function<RaftPeer, JoinReply> joins) {
+        return Optional.ofNullable(StatusMessages.parseRequest(request))
+                .map(parsed -> StatusMessages.handle(
+                        parsed,
                         this::node,
                         this::file,
                         log,

@@ -10,26 +10,26 @@ import org.jspecify.annotations.Nullable;
  * A member's description of its Raft log.
  *
  * @param id the member
- * @param isBegun true if the log has entries
+ * @param hasEntries true if the log has entries
  * @param history the id of the log's history; empty if the log has none yet; null if the member does not know
  * @param nextHistory the history that the log has if its last entries are committed; empty if it has a history
  * @param members the voters and listeners in the member's Raft configuration
  * @param hasLeader true if the member knows a leader
- * @param hasAsker true if the requester has written to this log. A member that does not know yet reports true, and no
+ * @param hasRequester true if the requester has written to this log. A member that does not know yet reports true, and no
  *     leader. Older builds report false
- * @param askerIndex an index that the requester's log is known to have had, or -1
+ * @param requesterIndex an index that the requester's log is known to have had, or -1
  * @param abstains true if the member may have lost log entries, and must not get votes
  * @param commits the first and the last committed entry of each recent term; empty from older builds
  */
 public record MemberLog(
         NodeId id,
-        boolean isBegun,
+        boolean hasEntries,
         @Nullable String history,
         String nextHistory,
         Set<NodeId> members,
         boolean hasLeader,
-        boolean hasAsker,
-        long askerIndex,
+        boolean hasRequester,
+        long requesterIndex,
         boolean abstains,
         List<Commit> commits) {
     /**
@@ -52,13 +52,13 @@ public record MemberLog(
     /** A response with the fields that builds up to 0.2.0 have. */
     public MemberLog(
             NodeId id,
-            boolean isBegun,
+            boolean hasEntries,
             @Nullable String history,
             String nextHistory,
             Set<NodeId> members,
             boolean hasLeader,
-            boolean hasAsker) {
-        this(id, isBegun, history, nextHistory, members, hasLeader, hasAsker, -1, false, List.of());
+            boolean hasRequester) {
+        this(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of());
     }
 
     /** The log of a member that cannot describe it. */

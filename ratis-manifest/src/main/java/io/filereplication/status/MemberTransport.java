@@ -11,5 +11,5 @@ public interface MemberTransport {
     Set<NodeId> others();
 
     /** Sends the request once, without retries. Does not block. The future may never complete. */
-    CompletableFuture<ByteString> ask(NodeId member, ByteString question);
+    CompletableFuture<ByteString> send(NodeId member, ByteString request);
 }

@@ -55,46 +55,46 @@ public final class Members {
 
     /** The status of each member. Completes within {@code timeout}, and never exceptionally. */
     public CompletableFuture<Map<NodeId, MemberAnswer<NodeStatus>>> nodes(Duration timeout) {
-        return ask(node.get(), StatusMessages.question(null), StatusMessages::decodeNode, NodeStatus::id, timeout);
+        return collect(node.get(), StatusMessages.request(null), StatusMessages::decodeNode, NodeStatus::id, timeout);
     }
 
     /** The state of {@code path} on each member. Completes within {@code timeout}, and never exceptionally. */
     public CompletableFuture<Map<NodeId, MemberAnswer<FileStatus>>> file(FilePath path, Duration timeout) {
-        return ask(
-                file.apply(path), StatusMessages.question(path), StatusMessages::decodeFile, FileStatus::id, timeout);
+        return collect(
+                file.apply(path), StatusMessages.request(path), StatusMessages::decodeFile, FileStatus::id, timeout);
     }
 
-    private <T> CompletableFuture<Map<NodeId, MemberAnswer<T>>> ask(
-            T own, ByteString question, Function<ByteString, T> decode, Function<T, NodeId> sender, Duration timeout) {
-        Map<NodeId, CompletableFuture<MemberAnswer<T>>> asked = new TreeMap<>();
-        asked.put(self, CompletableFuture.completedFuture(new MemberAnswer.Answered<>(own)));
+    private <T> CompletableFuture<Map<NodeId, MemberAnswer<T>>> collect(
+            T own, ByteString request, Function<ByteString, T> decode, Function<T, NodeId> sender, Duration timeout) {
+        Map<NodeId, CompletableFuture<MemberAnswer<T>>> pending = new TreeMap<>();
+        pending.put(self, CompletableFuture.completedFuture(new MemberAnswer.Answered<>(own)));
         for (NodeId other : transport.others()) {
-            asked.computeIfAbsent(
+            pending.computeIfAbsent(
                     other,
                     id -> transport
-                            .ask(id, question)
-                            .<MemberAnswer<T>>thenApply(answer -> answer.equals(StatusMessages.UNKNOWN_QUESTION)
+                            .send(id, request)
+                            .<MemberAnswer<T>>thenApply(reply -> reply.equals(StatusMessages.UNKNOWN_REQUEST)
                                     ? new MemberAnswer.Silent<>("its build does not know this question")
-                                    : of(id, decode.apply(answer), sender))
+                                    : of(id, decode.apply(reply), sender))
                             .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS)
                             .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout))));
         }
-        List<CompletableFuture<MemberAnswer<T>>> all = List.copyOf(asked.values());
+        List<CompletableFuture<MemberAnswer<T>>> all = List.copyOf(pending.values());
         return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new))
                 .thenApplyAsync(
                         unused -> {
-                            Map<NodeId, MemberAnswer<T>> answers = new TreeMap<>();
-                            asked.forEach((id, answer) -> answers.put(id, answer.join()));
-                            return answers;
+                            Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();
+                            pending.forEach((id, reply) -> replies.put(id, reply.join()));
+                            return replies;
                         },
                         application);
     }
 
     /** Treats a reply from another node as no reply: a new node may have the address of a lost member. */
-    private static <T> MemberAnswer<T> of(NodeId asked, T said, Function<T, NodeId> sender) {
-        NodeId by = sender.apply(said);
-        return by.equals(asked)
-                ? new MemberAnswer.Answered<>(said)
+    private static <T> MemberAnswer<T> of(NodeId pending, T status, Function<T, NodeId> sender) {
+        NodeId by = sender.apply(status);
+        return by.equals(pending)
+                ? new MemberAnswer.Answered<>(status)
                 : new MemberAnswer.Silent<>(by + " has its address now");
     }
 

@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class RaftHealth {
     /** A node without a leader reports a problem after this time. Shorter gaps are normal elections. */
-    private static final Duration LONGEST_ELECTION = Duration.ofSeconds(10);
+    private static final Duration MAX_LEADERLESS = Duration.ofSeconds(10);
 
     private final RaftGroupId group;
     private final Supplier<@Nullable RaftServer> server;
@@ -110,7 +110,7 @@ public final class RaftHealth {
                             "This node is not a member any more: stop it, or add it again with 'member add'", false));
         }
         Duration silence = leaderSilence(division.getInfo());
-        return silence.compareTo(LONGEST_ELECTION) < 0
+        return silence.compareTo(MAX_LEADERLESS) < 0
                 ? Optional.empty()
                 : Optional.of(new Problem(
                         "No leader for " + silence.toSeconds()

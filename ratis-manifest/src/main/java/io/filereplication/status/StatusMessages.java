@@ -12,7 +12,7 @@ import io.filereplication.status.proto.StatusProtocol.MemberProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
-import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StatusMessages {
     /** The reply to a request that this build does not know. */
-    static final ByteString UNKNOWN_QUESTION = ByteString.EMPTY;
+    static final ByteString UNKNOWN_REQUEST = ByteString.EMPTY;
 
     static final int MAGIC = 0x4d525101;
     /** Stands for a leader whose name does not matter. */
@@ -43,28 +43,28 @@ public final class StatusMessages {
      * Encodes a request for the status of the node's copy of {@code path}, or of the node itself if {@code path} is
      * null.
      */
-    static ByteString question(@Nullable FilePath path) {
-        QuestionProto.Builder question = QuestionProto.newBuilder().setMagic(MAGIC);
+    static ByteString request(@Nullable FilePath path) {
+        StatusRequestProto.Builder request = StatusRequestProto.newBuilder().setMagic(MAGIC);
         if (path == null) {
-            question.setNode(true);
+            request.setNode(true);
         } else {
-            question.setPath(ByteString.copyFrom(path.toUtf8()));
+            request.setPath(ByteString.copyFrom(path.toUtf8()));
         }
-        return question.build().toByteString();
+        return request.build().toByteString();
     }
 
     /** Encodes a request for the description of the member's log. */
-    public static ByteString requestLog(NodeId asker) {
-        return QuestionProto.newBuilder()
+    public static ByteString requestLog(NodeId requester) {
+        return StatusRequestProto.newBuilder()
                 .setMagic(MAGIC)
-                .setLogFor(asker.value())
+                .setLogFor(requester.value())
                 .build()
                 .toByteString();
     }
 
     /** Encodes the request of {@code joining} to become a member. */
     public static ByteString requestToJoin(RaftPeer joining) {
-        return QuestionProto.newBuilder()
+        return StatusRequestProto.newBuilder()
                 .setMagic(MAGIC)
                 .setJoin(MemberProto.newBuilder()
                         .setId(joining.getId().toString())
@@ -75,30 +75,30 @@ public final class StatusMessages {
     }
 
     /** Returns the request, or null if {@code bytes} are something else. */
-    static @Nullable QuestionProto parseQuestion(ByteString bytes) {
+    static @Nullable StatusRequestProto parseRequest(ByteString bytes) {
         try {
-            QuestionProto question = QuestionProto.parseFrom(bytes);
-            return question.getMagic() == MAGIC ? question : null;
+            StatusRequestProto request = StatusRequestProto.parseFrom(bytes);
+            return request.getMagic() == MAGIC ? request : null;
         } catch (InvalidProtocolBufferException e) {
             return null;
         }
     }
 
     /** Dispatches a request to its handler, and encodes the reply. */
-    static ByteString answer(
-            QuestionProto question,
+    static ByteString handle(
+            StatusRequestProto request,
             Supplier<NodeStatus> node,
             Function<FilePath, FileStatus> file,
             Function<NodeId, MemberLog> log,
-            Function<RaftPeer, JoinAnswer> joins,
+            Function<RaftPeer, JoinReply> joins,
             Function<PathsProto, ByteString> excluded) {
-        return switch (question.getQuestionCase()) {
+        return switch (request.getRequestCase()) {
             case NODE -> encode(node.get());
-            case PATH -> encode(file.apply(FilePath.ofUtf8(question.getPath().toByteArray())));
-            case LOG_FOR -> encode(log.apply(NodeId.of(question.getLogFor())));
-            case JOIN -> encode(joins.apply(peer(question.getJoin())));
-            case EXCLUDED -> excluded.apply(question.getExcluded());
-            case QUESTION_NOT_SET -> UNKNOWN_QUESTION;
+            case PATH -> encode(file.apply(FilePath.ofUtf8(request.getPath().toByteArray())));
+            case LOG_FOR -> encode(log.apply(NodeId.of(request.getLogFor())));
+            case JOIN -> encode(joins.apply(peer(request.getJoin())));
+            case EXCLUDED -> excluded.apply(request.getExcluded());
+            case REQUEST_NOT_SET -> UNKNOWN_REQUEST;
         };
     }
 
@@ -198,11 +198,11 @@ public final class StatusMessages {
     static ByteString encode(MemberLog log) {
         NodeStatusProto.Builder message = NodeStatusProto.newBuilder()
                 .setId(log.id().value())
-                .setCommittedIndex(log.isBegun() ? 1 : 0)
+                .setCommittedIndex(log.hasEntries() ? 1 : 0)
                 .setLeader(log.hasLeader() ? UNNAMED : "")
                 .setNextHistory(log.nextHistory())
-                .setHasAsker(log.hasAsker())
-                .setAskerIndex(log.askerIndex() + 1)
+                .setHasRequester(log.hasRequester())
+                .setRequesterIndex(log.requesterIndex() + 1)
                 .setAbstains(log.abstains());
         log.commits()
                 .forEach(commit -> message.addCommitsBuilder()
@@ -223,20 +223,20 @@ public final class StatusMessages {
         try {
             NodeStatusProto message = NodeStatusProto.parseFrom(bytes);
             // After a restart, some older builds name the log's history, but say that nothing is committed yet.
-            boolean isBegun = message.getCommittedIndex() > 0
+            boolean hasEntries = message.getCommittedIndex() > 0
                     || !message.getHistory().isEmpty()
                     || !message.getNextHistory().isEmpty();
             return new MemberLog(
                     NodeId.of(message.getId()),
-                    isBegun,
+                    hasEntries,
                     message.hasHistory() ? message.getHistory() : null,
                     message.getNextHistory(),
                     message.getMembersList().stream()
                             .map(member -> NodeId.of(member.getId()))
                             .collect(Collectors.toSet()),
                     !message.getLeader().isEmpty(),
-                    message.getHasAsker(),
-                    message.getAskerIndex() - 1,
+                    message.getHasRequester(),
+                    message.getRequesterIndex() - 1,
                     message.getAbstains(),
                     message.getCommitsList().stream()
                             .limit(MemberLog.MAX_COMMITS)
@@ -256,9 +256,9 @@ public final class StatusMessages {
                 .build();
     }
 
-    static ByteString encode(JoinAnswer answer) {
+    static ByteString encode(JoinReply reply) {
         return NodeStatusProto.newBuilder()
-                .setJoining(JoiningProto.newBuilder().setState(answer.state()).setWorking(answer.isWorking()))
+                .setJoining(JoiningProto.newBuilder().setState(reply.state()).setWorking(reply.isWorking()))
                 .build()
                 .toByteString();
     }
@@ -266,10 +266,10 @@ public final class StatusMessages {
     /**
      * Decodes the reply to a join request. Builds that do not know the request send an empty reply, or their status.
      */
-    public static JoinAnswer decodeJoin(ByteString bytes) {
+    public static JoinReply decodeJoin(ByteString bytes) {
         try {
-            JoiningProto answer = NodeStatusProto.parseFrom(bytes).getJoining();
-            return new JoinAnswer(answer.getState(), answer.getWorking());
+            JoiningProto reply = NodeStatusProto.parseFrom(bytes).getJoining();
+            return new JoinReply(reply.getState(), reply.getWorking());
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("Not an answer to a request to join: " + bytes.size() + " bytes", e);
         }

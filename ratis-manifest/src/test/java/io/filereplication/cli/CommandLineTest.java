@@ -49,7 +49,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the commands against a real one-member cluster in this JVM, through the control socket. */
 class CommandLineTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     static Path home;
@@ -65,7 +65,7 @@ class CommandLineTest {
                 .isZero();
         node = RunningNode.start(NodeSettings.of(home, settings()));
         await("the node is ready")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .until(() -> run("status", "--check", "--dir", home.toString()).code() == 0);
     }
 
@@ -134,7 +134,7 @@ class CommandLineTest {
 
     /** A node that ignored the option would do something else than the user asked for. */
     @Test
-    void aRequestOfANewerCommandLineIsRefused() throws Exception {
+    void aRequestOfANewerCommandLineIsRejected() throws Exception {
         UnknownFieldSet newField = UnknownFieldSet.newBuilder()
                 .addField(99, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
                 .build();
@@ -156,7 +156,7 @@ class CommandLineTest {
                 assertThatThrownBy(() -> client.run(request, reply -> {}))
                         .isInstanceOfSatisfying(
                                 CommandFailure.class,
-                                refused -> assertThat(refused.code()).isEqualTo(ExitCode.USAGE))
+                                rejected -> assertThat(rejected.code()).isEqualTo(ExitCode.USAGE))
                         .hasMessageContaining("use the command line of its build");
             }
         }
@@ -399,7 +399,7 @@ class CommandLineTest {
 
     /** No network interface has this address, so the node cannot listen there in any case. */
     @Test
-    void aNodeRefusesToListenBeyondLoopbackWithoutMutualTlsUnlessItIsToldTo(@TempDir Path other) throws Exception {
+    void aNodeRejectsToListenBeyondLoopbackWithoutMutualTlsUnlessItIsToldTo(@TempDir Path other) throws Exception {
         Files.copy(home.resolve("secret"), other.resolve("secret"), StandardCopyOption.COPY_ATTRIBUTES);
         String[] beyond = {
             "node", "--dir", other.toString(), "--id", "n1", "--peer", "n1=192.0.2.1:6001:6002", "--http", "off"
@@ -408,11 +408,11 @@ class CommandLineTest {
         insecure[beyond.length] = "-D";
         insecure[beyond.length + 1] = "file.replication.insecure.network=true";
 
-        Said refused = run(beyond);
+        Said rejected = run(beyond);
         Said trusted = run(insecure);
 
-        assertThat(refused.code()).isEqualTo(ExitCode.USAGE.number());
-        assertThat(refused.err())
+        assertThat(rejected.code()).isEqualTo(ExitCode.USAGE.number());
+        assertThat(rejected.err())
                 .startsWith("Node n1 would listen at 192.0.2.1:6001 without mutual TLS")
                 .contains("node.tls.key", "file.replication.insecure.network")
                 .hasLineCount(1);
@@ -464,13 +464,13 @@ class CommandLineTest {
     }
 
     @Test
-    void conflictsAreRefusedWithTheirReason() {
+    void conflictsAreRejectedWithTheirReason() {
         put("dir/file", "x");
 
-        Said refused = run("y".getBytes(StandardCharsets.UTF_8), "put", "-", "dir", "--dir", home.toString());
+        Said rejected = run("y".getBytes(StandardCharsets.UTF_8), "put", "-", "dir", "--dir", home.toString());
 
-        assertThat(refused.code()).isEqualTo(ExitCode.REFUSED.number());
-        assertThat(refused.err())
+        assertThat(rejected.code()).isEqualTo(ExitCode.REFUSED.number());
+        assertThat(rejected.err())
                 .contains("dir is a directory that contains dir/file")
                 .hasLineCount(1);
     }
@@ -540,7 +540,7 @@ class CommandLineTest {
         try (SocketChannel stranger = SocketChannel.open(StandardProtocolFamily.UNIX)) {
             stranger.connect(UnixDomainSocketAddress.of(home.resolve("control.socket")));
             stranger.write(StandardCharsets.US_ASCII.encode("GET / HTTP/1.1\r\n\r\n"));
-            await("hung up").atMost(PATIENCE).until(() -> {
+            await("hung up").atMost(TIMEOUT).until(() -> {
                 try {
                     return stranger.read(java.nio.ByteBuffer.allocate(64)) < 0;
                 } catch (IOException reset) {
@@ -561,17 +561,15 @@ class CommandLineTest {
                 silent.add(channel);
                 channel.connect(UnixDomainSocketAddress.of(home.resolve("control.socket")));
             }
-            Said refused = ask("status", "--local");
-            assertThat(refused.code()).isEqualTo(ExitCode.FAILED.number());
-            assertThat(refused.err()).contains("already runs 16 commands");
+            Said rejected = ask("status", "--local");
+            assertThat(rejected.code()).isEqualTo(ExitCode.FAILED.number());
+            assertThat(rejected.err()).contains("already runs 16 commands");
         } finally {
             for (SocketChannel channel : silent) {
                 channel.close();
             }
         }
-        await("room again")
-                .atMost(PATIENCE)
-                .until(() -> ask("status", "--local").code() == 0);
+        await("room again").atMost(TIMEOUT).until(() -> ask("status", "--local").code() == 0);
     }
 
     @Test
@@ -613,7 +611,7 @@ class CommandLineTest {
     }
 
     @Test
-    void aSecondNodeInTheSameDirectoryIsRefused() {
+    void aSecondNodeInTheSameDirectoryIsRejected() {
         Said said = run(
                 "node",
                 "--dir",

@@ -37,7 +37,7 @@ class CommitTest {
     @TempDir
     Path directory;
 
-    private volatile long mostOpen;
+    private volatile long maxOpen;
 
     /** Runs {@code put} for {@code sources} against a node that copies offered files if {@code seesFiles}. Returns the uploads. */
     private List<UploadProto> put(boolean seesFiles, String... sources) throws Exception {
@@ -81,7 +81,7 @@ class CommitTest {
             while (files > 0) {
                 UploadProto upload = UploadProto.parseFrom(command.receive());
                 uploads.add(upload);
-                mostOpen = Math.max(mostOpen, openSources());
+                maxOpen = Math.max(maxOpen, openSources());
                 boolean copied = seesFiles && !upload.getOffer().getPath().isEmpty();
                 if (upload.hasOffer()) {
                     command.send(ReplyProto.newBuilder().setCopied(copied).build());
@@ -136,7 +136,7 @@ class CommitTest {
         }
 
         assertThat(put(false, sources)).hasSize(3 * sources.length);
-        assertThat(mostOpen).isLessThanOrEqualTo(1);
+        assertThat(maxOpen).isLessThanOrEqualTo(1);
     }
 
     @Test

@@ -34,7 +34,7 @@ class FollowedViewsTest {
     private Path make() throws IOException {
         Path view = Files.createDirectory(views.next());
         Files.writeString(view.resolve("file"), "rows");
-        views.lead(view);
+        views.makeCurrent(view);
         return view;
     }
 
@@ -83,7 +83,7 @@ class FollowedViewsTest {
         Path ahead = Files.createDirectory(directory.resolve("view-1798114000000"));
         Path current = Files.createDirectory(directory.resolve("view-1766578060000"));
         start();
-        views.lead(current);
+        views.makeCurrent(current);
         assertThat(present()).containsExactlyInAnyOrder(before, ahead, current);
         pass(Duration.ofHours(2));
         assertThat(present()).as("the node was down, so there is no new view").contains(current);

@@ -15,22 +15,22 @@ import org.junit.jupiter.api.Test;
 
 /** A member that does not apply the log is unhealthy, even if it reports no problem. */
 class GroupStatusTest {
-    private static final List<MemberProto> ANSWERS = List.of(member("n1", 100), member("n2", 26));
+    private static final List<MemberProto> REPLIES = List.of(member("n1", 100), member("n2", 26));
 
     @Test
     void aMemberThatIsBehindWhatWasCommittedAWhileAgoIsNotWell() {
-        GroupStatus group = GroupStatus.of(ANSWERS, 90);
+        GroupStatus group = GroupStatus.of(REPLIES, 90);
 
-        assertThat(group.isWell()).isFalse();
+        assertThat(group.isHealthy()).isFalse();
         assertThat(group.lines(true)).singleElement().asString().contains("\"well\":false", "\"lag\":74");
         assertThat(group.lines(false)).anyMatch(line -> line.startsWith("n2 is 74 log entries behind"));
     }
 
     @Test
     void aMemberThatIsBehindForAMomentIsWell() {
-        GroupStatus group = GroupStatus.of(ANSWERS, 26);
+        GroupStatus group = GroupStatus.of(REPLIES, 26);
 
-        assertThat(group.isWell()).isTrue();
+        assertThat(group.isHealthy()).isTrue();
         assertThat(group.committedIndex()).isEqualTo(100);
     }
 
@@ -50,13 +50,13 @@ class GroupStatusTest {
 
         assertThat(group.lag(here)).isZero();
         assertThat(group.committedIndex()).isEqualTo(100);
-        assertThat(group.isWell()).isFalse();
+        assertThat(group.isHealthy()).isFalse();
     }
 
     private static MemberProto member(String id, long applied) {
         return MemberProto.newBuilder()
                 .setId(id)
-                .setAnswer(StatusMessages.encode(status(id, applied)))
+                .setStatus(StatusMessages.encode(status(id, applied)))
                 .build();
     }
 

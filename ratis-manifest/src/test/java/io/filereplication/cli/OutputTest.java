@@ -68,7 +68,7 @@ class OutputTest {
     }
 
     @Test
-    void whereNobodyLooksOnALineNowAndThenIsEnough() {
+    void withoutATerminalProgressIsAnOccasionalLine() {
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         AtomicLong now = new AtomicLong();
         LineProgress progress = new LineProgress(new PrintStream(err, true, StandardCharsets.UTF_8), now::get);

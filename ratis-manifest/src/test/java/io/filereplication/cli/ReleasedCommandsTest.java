@@ -32,7 +32,7 @@ import picocli.CommandLine.Model.PositionalParamSpec;
 
 /** Scripts that were written for the released build still work: commands, options, exit codes, JSON fields and HTTP paths. */
 class ReleasedCommandsTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     Path home;
@@ -85,7 +85,7 @@ class ReleasedCommandsTest {
                 json("restore", "a/b.txt");
                 json("rm", "a/b.txt");
                 await("the deleted file is listed")
-                        .atMost(PATIENCE)
+                        .atMost(TIMEOUT)
                         .until(() -> !json("restore", "--list").isEmpty());
                 json("ls");
                 json("get", "a/c.txt", home.resolve("target").toString());
@@ -108,7 +108,7 @@ class ReleasedCommandsTest {
             }
             Files.delete(home.resolve("n1/files/a/c.txt"));
             json("verify", "--wait", "0");
-            await("the node tells why it cannot get the file").atMost(PATIENCE).untilAsserted(() -> {
+            await("the node tells why it cannot get the file").atMost(TIMEOUT).untilAsserted(() -> {
                 json("status");
                 http(node, "/ready");
                 assertThat(fields)
@@ -159,7 +159,7 @@ class ReleasedCommandsTest {
         for (String path : paths) {
             URI uri = new URI("http", null, "127.0.0.1", node.http().getPort(), path, null, null);
             HttpResponse<String> response = HttpClient.newHttpClient()
-                    .send(HttpRequest.newBuilder(uri).timeout(PATIENCE).build(), HttpResponse.BodyHandlers.ofString());
+                    .send(HttpRequest.newBuilder(uri).timeout(TIMEOUT).build(), HttpResponse.BodyHandlers.ofString());
             String type = response.headers().firstValue("content-type").orElse("none");
             fields.add("GET " + path + " " + response.statusCode());
             fields.add("GET " + path + " " + type);

@@ -27,7 +27,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * the deleted files can be restored, and the group goes on. {@code write-stored-data.sh} wrote them and says what they contain.
  */
 class StoredDataTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(2);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final Path RELEASED = Path.of("src", "test", "resources", "released");
     /** The addresses in the stored Raft log. */
     private static final String PEERS = "n1=127.0.41.1:22301:22302,n2=127.0.41.2:22301:22302,n3=127.0.41.3:22301:22302";
@@ -113,9 +113,9 @@ class StoredDataTest {
     /** A member is well when it has applied the log. It may still pull the newest files then. */
     private void awaitAllFiles() {
         await("all members are well")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .untilAsserted(() -> on("n1", "status", List.of("--check")).succeeds());
-        NODES.forEach(node -> json(node, "catch-up", "--wait", PATIENCE.toSeconds() + "s"));
+        NODES.forEach(node -> json(node, "catch-up", "--wait", TIMEOUT.toSeconds() + "s"));
     }
 
     private long statistic(String node, String name) {
@@ -142,7 +142,7 @@ class StoredDataTest {
                 .directory(home.toFile())
                 .inheritIO()
                 .start();
-        assertThat(tar.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(tar.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         assertThat(tar.exitValue()).isZero();
     }
 

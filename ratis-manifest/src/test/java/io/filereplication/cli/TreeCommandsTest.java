@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Brings trees of files into a cluster of one member and out again, through the control socket. */
 class TreeCommandsTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final Path OTHER_DISK = Path.of("/dev/shm");
     /** Names as other people's trees have them. */
     private static final List<String> USUAL =
@@ -54,7 +54,7 @@ class TreeCommandsTest {
                         NodeSettings.HTTP,
                         NodeSettings.OFF)));
         await("the node is ready")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .until(() -> ask("status", "--check").code() == 0);
     }
 
@@ -123,7 +123,7 @@ class TreeCommandsTest {
     }
 
     @Test
-    void aTreeWithABadNameIsRefusedBeforeAnythingIsPut() throws Exception {
+    void aTreeWithABadNameIsRejectedBeforeAnythingIsPut() throws Exception {
         Files.writeString(work.resolve("good"), "x");
         Files.writeString(work.resolve("back\\slash"), "x");
 
@@ -161,7 +161,7 @@ class TreeCommandsTest {
     }
 
     @Test
-    void aWrongListIsRefusedWithTheWayOut() throws Exception {
+    void aWrongListIsRejectedWithTheWayOut() throws Exception {
         writeUsualTree(work);
 
         Map.of(
@@ -179,12 +179,12 @@ class TreeCommandsTest {
     }
 
     @Test
-    void aDirectoryWithoutTheOptionIsRefusedWithTheOption() {
+    void aDirectoryWithoutTheOptionIsRejectedWithTheOption() {
         assertThat(ask("put", work.toString(), "plain/").err()).contains("'put -r'");
     }
 
     @Test
-    void aBackupAmongTheNodesFilesIsRefusedAndLeavesNothing() throws Exception {
+    void aBackupAmongTheNodesFilesIsRejectedAndLeavesNothing() throws Exception {
         Path link = Files.createSymbolicLink(work.resolve("link"), home.resolve("files"));
 
         for (Path root : List.of(home.resolve("files"), link)) {
@@ -232,7 +232,7 @@ class TreeCommandsTest {
     }
 
     @Test
-    void anAttributeWithTwoValuesIsRefused() throws Exception {
+    void anAttributeWithTwoValuesIsRejected() throws Exception {
         Path source = Files.writeString(work.resolve("source"), "x");
 
         Said twice = ask("put", source.toString(), "twice", "-a", "tier=hot", "--attribute", "tier=cold");
@@ -302,9 +302,9 @@ class TreeCommandsTest {
         Path other = Files.writeString(home.resolve("other"), "newer");
         ask("put", other.toString(), "saved/ä/日本語.txt").succeeds();
 
-        Said refused = ask("restore", "--from", backups.toString(), "saved/");
-        assertThat(refused.code()).isEqualTo(ExitCode.REFUSED.number());
-        assertThat(refused.err()).contains("saved/ä/日本語.txt would be replaced", "--replace");
+        Said rejected = ask("restore", "--from", backups.toString(), "saved/");
+        assertThat(rejected.code()).isEqualTo(ExitCode.REFUSED.number());
+        assertThat(rejected.err()).contains("saved/ä/日本語.txt would be replaced", "--replace");
         assertThat(paths("saved/")).doesNotContain("saved/empty");
 
         assertThat(ask("restore", "--from", backups.toString(), "saved").err()).contains("write saved/");
@@ -365,7 +365,7 @@ class TreeCommandsTest {
     /** Backups are named by the second. */
     private static JsonObject nextBackup(Path backups) {
         return await("the next backup")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .until(() -> ask("backup", backups.toString(), "--json"), said -> said.code() == 0)
                 .json()
                 .get(0);

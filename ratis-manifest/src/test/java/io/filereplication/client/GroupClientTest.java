@@ -198,7 +198,7 @@ final class GroupClientTest {
     // Questions to one member.
 
     private CompletableFuture<ByteString> ask() {
-        CompletableFuture<ByteString> answer = group.ask(OTHER, ByteString.copyFromUtf8("question"));
+        CompletableFuture<ByteString> answer = group.send(OTHER, ByteString.copyFromUtf8("question"));
         runWorker();
         return answer;
     }

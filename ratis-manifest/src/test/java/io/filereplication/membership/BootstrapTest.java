@@ -43,16 +43,16 @@ final class BootstrapTest {
         BEGUN_AND_CUT_OFF(true, "n1 n2 n3", false, false),
         BEGUN_WITHOUT_NODE(true, "n2 n3", true, false);
 
-        private final boolean isBegun;
+        private final boolean hasEntries;
         private final String members;
         private final boolean hasLeader;
-        private final boolean hasAsker;
+        private final boolean hasRequester;
 
-        Said(boolean isBegun, String members, boolean hasLeader, boolean hasAsker) {
-            this.isBegun = isBegun;
+        Said(boolean hasEntries, String members, boolean hasLeader, boolean hasRequester) {
+            this.hasEntries = hasEntries;
             this.members = members;
             this.hasLeader = hasLeader;
-            this.hasAsker = hasAsker;
+            this.hasRequester = hasRequester;
         }
 
         MemberLog by(NodeId member) {
@@ -60,7 +60,8 @@ final class BootstrapTest {
                     .filter(id -> !id.isEmpty())
                     .map(NodeId::of)
                     .collect(Collectors.toSet());
-            return new MemberLog(member, isBegun, isBegun ? HISTORY.toString() : "", "", ids, hasLeader, hasAsker);
+            return new MemberLog(
+                    member, hasEntries, hasEntries ? HISTORY.toString() : "", "", ids, hasLeader, hasRequester);
         }
     }
 

@@ -32,7 +32,7 @@ final class LogIdentityTest {
     private static final NodeId OTHER = NodeId.of("n2");
 
     private final ManualScheduler time = new ManualScheduler();
-    private final Deque<CompletableFuture<ByteString>> questions = new ArrayDeque<>();
+    private final Deque<CompletableFuture<ByteString>> requests = new ArrayDeque<>();
     private final LogIdentity.Sender connection = new LogIdentity.Sender();
     private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
     private List<Commit> commits = List.of();
@@ -73,9 +73,9 @@ final class LogIdentityTest {
         }
 
         @Override
-        public CompletableFuture<ByteString> ask(NodeId member, ByteString question) {
-            questions.add(new CompletableFuture<>());
-            return questions.getLast();
+        public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+            requests.add(new CompletableFuture<>());
+            return requests.getLast();
         }
     }
 
@@ -93,7 +93,7 @@ final class LogIdentityTest {
     }
 
     private void answer(NodeStatusProto.Builder answer) {
-        questions.remove().complete(answer.setId("n2").build().toByteString());
+        requests.remove().complete(answer.setId("n2").build().toByteString());
     }
 
     private static NodeStatusProto.Builder history(UUID history) {
@@ -109,7 +109,7 @@ final class LogIdentityTest {
 
         assertThat(first).isCompletedWithValue(Optional.empty());
         assertThat(message()).isCompletedWithValue(Optional.empty());
-        assertThat(questions).isEmpty();
+        assertThat(requests).isEmpty();
         assertThat(histories.problems()).isEmpty();
     }
 
@@ -132,14 +132,14 @@ final class LogIdentityTest {
         var unused = message();
         answer(history(THEIRS));
         unused = message();
-        questions.remove().completeExceptionally(new IOException("closed"));
+        requests.remove().completeExceptionally(new IOException("closed"));
 
         histories.stopPolling();
 
         assertThat(message().join()).isPresent();
         assertThat(rejection(histories, new LogIdentity.Sender(), NodeId.of("n3"), peer("n3")))
                 .isCompletedWithValue(Optional.empty());
-        assertThat(questions).isEmpty();
+        assertThat(requests).isEmpty();
     }
 
     @Test
@@ -207,7 +207,7 @@ final class LogIdentityTest {
         assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
 
         CompletableFuture<Optional<String>> ofApplication = rejection(histories, new LogIdentity.Sender(), OTHER, null);
-        questions.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
+        requests.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
 
@@ -216,7 +216,7 @@ final class LogIdentityTest {
     void aMemberWhoseApplicationAnswersSomethingElseIsWelcome() {
         for (ByteString answer : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
             CompletableFuture<Optional<String>> message = rejection(histories, new LogIdentity.Sender(), OTHER, null);
-            questions.remove().complete(answer);
+            requests.remove().complete(answer);
 
             assertThat(message).isCompletedWithValue(Optional.empty());
         }
@@ -225,12 +225,12 @@ final class LogIdentityTest {
     @Test
     void onlyAMemberWithAnApplicationsOwnStateMachineNeedNotAnswer() {
         CompletableFuture<Optional<String>> ofManifest = message();
-        questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
+        requests.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofManifest.join()).isPresent();
 
         CompletableFuture<Optional<String>> ofApplication =
                 rejection(histories(true), new LogIdentity.Sender(), OTHER, null);
-        questions.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
+        requests.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
 
@@ -239,7 +239,7 @@ final class LogIdentityTest {
         members = List.of(peer("n1"));
         var unused = rejection(histories, connection, OTHER, peer("n2"));
 
-        assertThat(questions).hasSize(1);
+        assertThat(requests).hasSize(1);
         assertThat(asked.get()).containsExactly(peer("n2"));
     }
 }

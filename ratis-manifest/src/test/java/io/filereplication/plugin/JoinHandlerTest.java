@@ -6,7 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.plugin.MemberChange.Members;
-import io.filereplication.status.JoinAnswer;
+import io.filereplication.status.JoinReply;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.time.Duration;
@@ -64,7 +64,7 @@ final class JoinHandlerTest {
                 .toList();
     }
 
-    private JoinAnswer ask(RaftPeer joining) {
+    private JoinReply ask(RaftPeer joining) {
         admission.ask(joining);
         time.runAll();
         return admission.ask(joining);
@@ -80,7 +80,7 @@ final class JoinHandlerTest {
     @Test
     void aNodeWithAnotherSecretHearsTheReasonAndCanAskAgain() {
         provesTheSecret = false;
-        assertThat(ask(peer("n4", "n4"))).isEqualTo(new JoinAnswer("n4 has another secret", false));
+        assertThat(ask(peer("n4", "n4"))).isEqualTo(new JoinReply("n4 has another secret", false));
         assertThat(voters()).hasSize(3);
 
         provesTheSecret = true;
@@ -150,7 +150,7 @@ final class JoinHandlerTest {
     void aSecondNodeWaitsForTheFirst() {
         admission.ask(peer("n4", "n4"));
 
-        assertThat(admission.ask(peer("n5", "n5"))).isEqualTo(new JoinAnswer("it adds n4 first", true));
+        assertThat(admission.ask(peer("n5", "n5"))).isEqualTo(new JoinReply("it adds n4 first", true));
 
         time.runAll();
         ask(peer("n5", "n5"));

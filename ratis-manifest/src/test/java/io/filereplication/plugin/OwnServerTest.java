@@ -170,7 +170,7 @@ class OwnServerTest {
             RaftClientReply reply = client.io()
                     .sendStaleRead(Message.valueOf(StatusMessages.requestLog(NodeId.of("n2"))), -1, self.getId());
             MemberLog said = StatusMessages.decodeLog(reply.getMessage().getContent());
-            assertThat(said.isBegun()).isTrue();
+            assertThat(said.hasEntries()).isTrue();
             assertThat(said.members()).containsExactly(NodeId.of("n1"));
         }
     }

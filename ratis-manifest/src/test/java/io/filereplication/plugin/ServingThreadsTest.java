@@ -214,7 +214,7 @@ class ServingThreadsTest {
                 seen(LocalFiles.class, files.files()),
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
-                (asker, toHold) -> List.of(),
+                (requester, toHold) -> List.of(),
                 shared.capacity(),
                 new Random(1));
     }

@@ -7,7 +7,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
-import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collections;
@@ -22,9 +22,9 @@ final class ExclusionsTest {
     private static final FilePath COLD = FilePath.of("cold/a");
     private static final List<FilePath> PATHS = List.of(FilePath.of("hot/a"), COLD, FilePath.of("hot/b"));
 
-    private static Exclusions member(Function<QuestionProto, ByteString> reply) {
+    private static Exclusions member(Function<StatusRequestProto, ByteString> reply) {
         return new Exclusions(
-                (member, request) -> CompletableFuture.completedFuture(StatusMessages.parseQuestion(request))
+                (member, request) -> CompletableFuture.completedFuture(StatusMessages.parseRequest(request))
                         .thenApply(reply),
                 Duration.ofMinutes(1));
     }

@@ -24,7 +24,7 @@ class MembersTest {
     private static final FilePath PATH = FilePath.of("a");
     private static final FileStatus OWN = new FileStatus(N1, 3, new Lsn(1, 0), null);
 
-    private final Map<NodeId, CompletableFuture<ByteString>> answers = new TreeMap<>();
+    private final Map<NodeId, CompletableFuture<ByteString>> replies = new TreeMap<>();
     private final Members members = new Members(
             N1,
             () -> {
@@ -34,66 +34,66 @@ class MembersTest {
             new MemberTransport() {
                 @Override
                 public Set<NodeId> others() {
-                    return answers.keySet();
+                    return replies.keySet();
                 }
 
                 @Override
-                public CompletableFuture<ByteString> ask(NodeId member, ByteString question) {
-                    return answers.get(member);
+                public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+                    return replies.get(member);
                 }
             },
             Runnable::run);
 
-    private Map<NodeId, MemberAnswer<FileStatus>> ask(Duration timeout) throws Exception {
+    private Map<NodeId, MemberAnswer<FileStatus>> send(Duration timeout) throws Exception {
         return members.file(PATH, timeout).get(30, TimeUnit.SECONDS);
     }
 
     @Test
-    void whatMembersAnswerIsHeardAndTheOwnAnswerNeedsNoTransport() throws Exception {
+    void membersRepliesAreCollectedAndTheOwnReplyNeedsNoTransport() throws Exception {
         FileStatus other = new FileStatus(N2, 4, new Lsn(1, 0), new Lsn(1, 0));
-        answers.put(N2, CompletableFuture.completedFuture(StatusMessages.encode(other)));
+        replies.put(N2, CompletableFuture.completedFuture(StatusMessages.encode(other)));
 
-        assertThat(ask(Duration.ofSeconds(30)))
+        assertThat(send(Duration.ofSeconds(30)))
                 .containsOnly(Map.entry(N1, new Answered<>(OWN)), Map.entry(N2, new Answered<>(other)));
     }
 
     @Test
     void aMemberThatFailsIsSilentWithItsReason() throws Exception {
-        answers.put(N2, CompletableFuture.failedFuture(new IOException("connection refused\nand more")));
+        replies.put(N2, CompletableFuture.failedFuture(new IOException("connection refused\nand more")));
 
-        assertThat(ask(Duration.ofSeconds(30))).containsEntry(N2, new Silent<>("connection refused"));
+        assertThat(send(Duration.ofSeconds(30))).containsEntry(N2, new Silent<>("connection refused"));
     }
 
     @Test
-    void aMemberThatNeverAnswersKeepsNobodyWaiting() throws Exception {
-        answers.put(N2, new CompletableFuture<>());
+    void aMemberThatNeverRepliesKeepsNobodyWaiting() throws Exception {
+        replies.put(N2, new CompletableFuture<>());
 
-        assertThat(ask(Duration.ofMillis(1)))
+        assertThat(send(Duration.ofMillis(1)))
                 .containsEntry(N1, new Answered<>(OWN))
                 .containsEntry(N2, new Silent<>("no answer within 1 ms"));
     }
 
     @Test
-    void anAnswerThatIsNoneIsSilence() throws Exception {
-        answers.put(N2, CompletableFuture.completedFuture(ByteString.copyFromUtf8("garbage")));
+    void anInvalidReplyCountsAsSilence() throws Exception {
+        replies.put(N2, CompletableFuture.completedFuture(ByteString.copyFromUtf8("garbage")));
 
-        assertThat(ask(Duration.ofSeconds(30)).get(N2)).isInstanceOf(Silent.class);
+        assertThat(send(Duration.ofSeconds(30)).get(N2)).isInstanceOf(Silent.class);
     }
 
     @Test
-    void aMemberOfAnOlderBuildMaySayThatItDoesNotKnowTheQuestion() throws Exception {
-        answers.put(N2, CompletableFuture.completedFuture(StatusMessages.UNKNOWN_QUESTION));
+    void aMemberOfAnOlderBuildMaySayThatItDoesNotKnowTheRequest() throws Exception {
+        replies.put(N2, CompletableFuture.completedFuture(StatusMessages.UNKNOWN_REQUEST));
 
-        assertThat(ask(Duration.ofSeconds(30)))
+        assertThat(send(Duration.ofSeconds(30)))
                 .containsEntry(N2, new Silent<>("its build does not know this question"));
     }
 
     /** Ratis does not check for which member a question is. */
     @Test
-    void aLostMemberIsSilentAlthoughAnotherNodeAnswersAtItsAddress() throws Exception {
+    void aLostMemberIsSilentAlthoughAnotherNodeRepliesAtItsAddress() throws Exception {
         FileStatus other = new FileStatus(NodeId.of("n2-new"), 4, new Lsn(1, 0), new Lsn(1, 0));
-        answers.put(N2, CompletableFuture.completedFuture(StatusMessages.encode(other)));
+        replies.put(N2, CompletableFuture.completedFuture(StatusMessages.encode(other)));
 
-        assertThat(ask(Duration.ofSeconds(30))).containsEntry(N2, new Silent<>("n2-new has its address now"));
+        assertThat(send(Duration.ofSeconds(30))).containsEntry(N2, new Silent<>("n2-new has its address now"));
     }
 }

@@ -7,7 +7,7 @@ import io.filereplication.FileVersion;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.pull.PullerStats;
-import io.filereplication.status.proto.StatusProtocol.QuestionProto;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -92,45 +92,56 @@ class StatusMessagesTest {
 
     /** An application's own stale reads reach the same code, and may look like anything. */
     @Test
-    void questionsAreToldFromTheApplicationsOwnQueries() {
-        QuestionProto node = StatusMessages.parseQuestion(StatusMessages.question(null));
+    void requestsAreToldFromTheApplicationsOwnQueries() {
+        StatusRequestProto node = StatusMessages.parseRequest(StatusMessages.request(null));
         assertThat(node).isNotNull();
         assertThat(node.hasPath()).isFalse();
-        QuestionProto file = StatusMessages.parseQuestion(StatusMessages.question(FilePath.of("a/b")));
+        StatusRequestProto file = StatusMessages.parseRequest(StatusMessages.request(FilePath.of("a/b")));
         assertThat(file).isNotNull();
         assertThat(file.getPath().toStringUtf8()).isEqualTo("a/b");
 
-        ByteString numberOne = QuestionProto.newBuilder().setNode(true).build().toByteString();
+        ByteString numberOne =
+                StatusRequestProto.newBuilder().setNode(true).build().toByteString();
         for (ByteString other : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("rows"), numberOne)) {
-            assertThat(StatusMessages.parseQuestion(other)).as("%s", other).isNull();
+            assertThat(StatusMessages.parseRequest(other)).as("%s", other).isNull();
         }
     }
 
     /** An answer to another question than the one that was asked would be wrong. */
     @Test
-    void aQuestionOfANewerBuildGetsAnEmptyAnswer() {
+    void aRequestOfANewerBuildGetsAnEmptyReply() {
         FileStatus file = new FileStatus(N1, 9, new Lsn(4, 1), null);
-        QuestionProto known = StatusMessages.parseQuestion(StatusMessages.question(PATH));
-        assertThat(StatusMessages.answer(
-                        known, StatusMessagesTest::full, path -> file, asker -> null, joining -> null, paths -> null))
+        StatusRequestProto known = StatusMessages.parseRequest(StatusMessages.request(PATH));
+        assertThat(StatusMessages.handle(
+                        known,
+                        StatusMessagesTest::full,
+                        path -> file,
+                        requester -> null,
+                        joining -> null,
+                        paths -> null))
                 .isEqualTo(StatusMessages.encode(file));
 
-        QuestionProto newer = known.toBuilder()
-                .clearQuestion()
+        StatusRequestProto newer = known.toBuilder()
+                .clearRequest()
                 .setUnknownFields(UnknownFieldSet.newBuilder()
                         .addField(
                                 99,
                                 UnknownFieldSet.Field.newBuilder().addVarint(1).build())
                         .build())
                 .build();
-        assertThat(StatusMessages.answer(
-                        newer, StatusMessagesTest::full, path -> file, asker -> null, joining -> null, paths -> null))
-                .isEqualTo(StatusMessages.UNKNOWN_QUESTION);
+        assertThat(StatusMessages.handle(
+                        newer,
+                        StatusMessagesTest::full,
+                        path -> file,
+                        requester -> null,
+                        joining -> null,
+                        paths -> null))
+                .isEqualTo(StatusMessages.UNKNOWN_REQUEST);
     }
 
     /** Damaged bytes either decode to a status or fail with an {@link IllegalArgumentException}. */
     @Test
-    void whateverASendersBytesBecomeTheyAreAStatusOrRefused() {
+    void whateverASendersBytesBecomeTheyAreAStatusOrRejected() {
         FileStatus file = new FileStatus(N1, 9, new Lsn(4, 1), new Lsn(3, 0));
         assertThat(understood(StatusMessages.encode(full()), StatusMessages::decodeNode, StatusMessages::encode))
                 .isPositive();
@@ -164,7 +175,7 @@ class StatusMessagesTest {
     }
 
     @Test
-    void bytesThatAreNoStatusAreRefused() {
+    void bytesThatAreNoStatusAreRejected() {
         ByteString garbage = ByteString.copyFrom(new byte[] {(byte) 0xff, (byte) 0xff});
 
         org.assertj.core.api.Assertions.assertThatIllegalArgumentException()
@@ -211,7 +222,7 @@ class StatusMessagesTest {
     }
 
     @Test
-    void theStatusOfAnOlderBuildAnswersAQuestionAboutTheLogWithoutAHistory() {
+    void theStatusOfAnOlderBuildRepliesToARequestAboutTheLogWithoutAHistory() {
         MemberLog log = StatusMessages.decodeLog(StatusMessages.encode(caughtUpExceptFor(Map.of())));
 
         assertThat(log).isEqualTo(new MemberLog(NodeId.of("n2"), true, null, "", Set.of(), false, false));
@@ -223,7 +234,7 @@ class StatusMessagesTest {
     void aMemberThatNamesAHistoryHasTheGroup() {
         MemberLog restarted = new MemberLog(NodeId.of("n2"), false, "", "a history", Set.of(), false, false);
 
-        assertThat(StatusMessages.decodeLog(StatusMessages.encode(restarted)).isBegun())
+        assertThat(StatusMessages.decodeLog(StatusMessages.encode(restarted)).hasEntries())
                 .isTrue();
     }
 }

@@ -272,7 +272,7 @@ class SessionRenewalTest extends FetchFixture {
                 peer.files.files(),
                 () -> peer.members,
                 bad -> true,
-                (asker, files) -> List.of(),
+                (requester, files) -> List.of(),
                 peer.capacity,
                 new Random(5))) {
             network.connect(PEER, server::serve);

@@ -59,7 +59,7 @@ public record Backup(Path directory, List<FileEntry> files) {
     private static final String UNFINISHED = ".unfinished";
     private static final String TIME = "\\d{4}-\\d\\d-\\d\\dT\\d\\d-\\d\\d-\\d\\dZ";
     /** The name of a complete backup. A directory with another name, such as a copy, is never the newest backup. */
-    private static final Pattern WHOLE = Pattern.compile(TIME);
+    private static final Pattern COMPLETE = Pattern.compile(TIME);
 
     /** The name of an interrupted backup. Nothing else is ever deleted in the directory of the backups. */
     private static final Pattern INTERRUPTED = Pattern.compile(TIME + "\\.unfinished");
@@ -141,15 +141,15 @@ public record Backup(Path directory, List<FileEntry> files) {
 
     /** Returns the newest complete backup in {@code backups}, or null if there is none. */
     public static @Nullable Backup newest(Path backups) throws IOException, CommandFailure {
-        List<Path> whole;
+        List<Path> complete;
         try (Stream<Path> all = Files.list(backups)) {
-            whole = all.filter(each -> isNamed(WHOLE, each) && Files.isRegularFile(each.resolve(LIST)))
+            complete = all.filter(each -> isNamed(COMPLETE, each) && Files.isRegularFile(each.resolve(LIST)))
                     .sorted(Comparator.reverseOrder())
                     .toList();
         } catch (NoSuchFileException e) {
             return null;
         }
-        return whole.isEmpty() ? null : read(whole.get(0));
+        return complete.isEmpty() ? null : read(complete.get(0));
     }
 
     /** Returns the backup {@code directory}, or the newest one in it. */

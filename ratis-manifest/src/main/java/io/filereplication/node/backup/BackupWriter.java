@@ -104,7 +104,7 @@ public final class BackupWriter<E extends Exception> {
                     ExitCode.FAILED, "There is a backup " + backups.resolve(name) + " already: run the command again");
         }
         Path unfinished = Backup.unfinished(backups, name);
-        boolean isWhole = false;
+        boolean isComplete = false;
         try {
             View view = linkAll(unfinished, backups.resolve(LINKING));
             if (view == null) {
@@ -121,10 +121,10 @@ public final class BackupWriter<E extends Exception> {
                 }
             }
             Path unused = Backup.finish(unfinished, view);
-            isWhole = true;
+            isComplete = true;
             return view;
         } finally {
-            if (!isWhole) {
+            if (!isComplete) {
                 delete(unfinished);
             }
         }

@@ -7,7 +7,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
 import io.filereplication.client.PendingView;
 import io.filereplication.node.backup.BackupWriter;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.BackupProto;
@@ -34,8 +34,8 @@ final class BackupRequest {
         this.conversation = conversation;
     }
 
-    DoneProto carryOut(BackupProto request)
-            throws CommandFailure, HungUpException, InterruptedException, IOException, StorageException {
+    DoneProto execute(BackupProto request)
+            throws CommandFailure, DisconnectedException, InterruptedException, IOException, StorageException {
         Path backups = Path.of(request.getDirectory());
         requireOutsideStorageRoot(backups);
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
@@ -49,7 +49,7 @@ final class BackupRequest {
                 pending.choosePublished();
             }
             View unused = awaitFiles(pending, null, deadline);
-            BackupWriter<HungUpException> writer = new BackupWriter<>(source(pending, deadline));
+            BackupWriter<DisconnectedException> writer = new BackupWriter<>(source(pending, deadline));
             View view = writer.write(backups, request.getName());
             return Conversation.done(
                     ExitCode.OK,
@@ -69,11 +69,11 @@ final class BackupRequest {
         }
     }
 
-    private BackupWriter.Source<HungUpException> source(PendingView pending, Deadline deadline) {
+    private BackupWriter.Source<DisconnectedException> source(PendingView pending, Deadline deadline) {
         return new BackupWriter.Source<>() {
             @Override
             public View await(@Nullable Path directory)
-                    throws HungUpException, CommandFailure, StorageException, InterruptedException {
+                    throws DisconnectedException, CommandFailure, StorageException, InterruptedException {
                 return awaitFiles(pending, directory, deadline);
             }
 
@@ -83,7 +83,7 @@ final class BackupRequest {
             }
 
             @Override
-            public void copied(long doneBytes, long totalBytes) throws HungUpException {
+            public void copied(long doneBytes, long totalBytes) throws DisconnectedException {
                 conversation.progress("copying", doneBytes, totalBytes, true);
             }
         };
@@ -111,7 +111,7 @@ final class BackupRequest {
 
     /** Waits until this node has every file of the backup, and links them into {@code directory} unless that is null. */
     private View awaitFiles(PendingView pending, @Nullable Path directory, Deadline deadline)
-            throws CommandFailure, HungUpException, InterruptedException, StorageException {
+            throws CommandFailure, DisconnectedException, InterruptedException, StorageException {
         View view = ViewRequest.await(pending, directory, deadline, conversation);
         if (view == null) {
             List<FileVersion> lost = node.group().unavailable(1);

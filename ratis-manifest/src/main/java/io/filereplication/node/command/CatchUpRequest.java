@@ -1,6 +1,6 @@
 package io.filereplication.node.command;
 
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.CatchUpProto;
@@ -23,15 +23,15 @@ final class CatchUpRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(CatchUpProto request, Conversation conversation)
-            throws HungUpException, InterruptedException, CommandFailure {
+    DoneProto execute(CatchUpProto request, Conversation conversation)
+            throws DisconnectedException, InterruptedException, CommandFailure {
         PullerStats before = node.group().pullStats();
         // A scan that is already running may have passed the relevant entries, so only the next scan counts. The
         // running scan may also have been aborted long ago, which the counters do not show. So another scan is
         // requested when the first one has finished.
         boolean runs = before.get(PullNumber.CATCH_UP_STARTED_AT) > before.get(PullNumber.CATCH_UP_COMPLETED_AT);
         long wanted = before.get(PullNumber.CATCH_UP_SCANS) + (runs ? 2 : 1);
-        boolean askedAgain = !runs;
+        boolean requestedAgain = !runs;
         node.group().runCatchUp();
         if (request.getWaitMillis() == 0) {
             return Conversation.done(ExitCode.OK, totals(before, node.group().pullStats()));
@@ -40,9 +40,9 @@ final class CatchUpRequest {
         while (true) {
             PullerStats now = node.group().pullStats();
             boolean scanned = now.get(PullNumber.CATCH_UP_SCANS) >= wanted;
-            if (!askedAgain && now.get(PullNumber.CATCH_UP_SCANS) > before.get(PullNumber.CATCH_UP_SCANS)) {
+            if (!requestedAgain && now.get(PullNumber.CATCH_UP_SCANS) > before.get(PullNumber.CATCH_UP_SCANS)) {
                 node.group().runCatchUp();
-                askedAgain = true;
+                requestedAgain = true;
             }
             if (scanned && node.group().fullyCaughtUp() && now.get(PullNumber.MISSING) == 0) {
                 return Conversation.done(ExitCode.OK, totals(before, now));

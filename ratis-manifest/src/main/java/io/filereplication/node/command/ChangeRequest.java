@@ -8,7 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.client.SourceFile;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Offer;
@@ -50,8 +50,8 @@ final class ChangeRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(ChangeProto request, Conversation conversation)
-            throws IOException, StorageException, InterruptedException, CommandFailure, HungUpException,
+    DoneProto execute(ChangeProto request, Conversation conversation)
+            throws IOException, StorageException, InterruptedException, CommandFailure, DisconnectedException,
                     ExecutionException {
         List<FilePath> deletes = paths(request.getDeletesList());
         List<FilePath> restores = paths(request.getRestoresList());
@@ -129,18 +129,18 @@ final class ChangeRequest {
      * @return false if the file comes from a backup and is damaged; the change then does not have the file
      */
     private static boolean put(PutProto put, FileChange change, Conversation conversation)
-            throws IOException, StorageException, HungUpException {
+            throws IOException, StorageException, DisconnectedException {
         OfferProto offer = conversation.nextUpload().getOffer();
         try (FileChannel offered = Offer.open(offer)) {
-            boolean isWhole = true;
+            boolean isComplete = true;
             if (offered != null) {
                 SourceFile source = SourceFile.stat(Path.of(offer.getPath()));
-                isWhole = put(put, change, new Watched(offered, conversation));
+                isComplete = put(put, change, new Watched(offered, conversation));
                 source.requireUnchanged(offered.position());
             }
             conversation.reply(
                     ReplyProto.newBuilder().setCopied(offered != null).build());
-            return offered == null ? put(put, change, new Uploads(conversation)) : isWhole;
+            return offered == null ? put(put, change, new Uploads(conversation)) : isComplete;
         }
     }
 
@@ -170,7 +170,7 @@ final class ChangeRequest {
 
     /** Returns the last deleted file of {@code path}, or null if this node keeps none. */
     private @Nullable DeletedFile findDeleted(FilePath path, Conversation conversation)
-            throws CommandFailure, InterruptedException, HungUpException {
+            throws CommandFailure, InterruptedException, DisconnectedException {
         Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
         while (true) {
             FileEntry present = node.group().manifest().get(path);
@@ -222,7 +222,7 @@ final class ChangeRequest {
             if (bytes > 0) {
                 try {
                     conversation.progress("putting", file.position(), file.size(), true);
-                } catch (HungUpException e) {
+                } catch (DisconnectedException e) {
                     throw e.why();
                 }
             }

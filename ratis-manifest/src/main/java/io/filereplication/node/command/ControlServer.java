@@ -55,7 +55,7 @@ public final class ControlServer implements AutoCloseable {
     /** Handles a connection until it ends. */
     @FunctionalInterface
     interface Commands {
-        void answer(SocketChannel connection) throws IOException;
+        void serve(SocketChannel connection) throws IOException;
     }
 
     private ControlServer(
@@ -86,7 +86,7 @@ public final class ControlServer implements AutoCloseable {
     public static ControlServer listen(Path path, Requests requests) throws CommandFailure, IOException {
         Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
         String name = requests + ": control socket " + path;
-        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).answer(requests));
+        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).serve(requests));
     }
 
     /**
@@ -178,9 +178,9 @@ public final class ControlServer implements AutoCloseable {
                 LOG.warn("{}: a connection of another user was refused", this);
             } else if (connections.size() >= CONNECTIONS) {
                 // Does not read, because the other end could block this thread.
-                MessageChannel refused = new MessageChannel(connection);
-                refused.sendGreeting();
-                refused.send(ControlSocket.failure(
+                MessageChannel rejected = new MessageChannel(connection);
+                rejected.sendGreeting();
+                rejected.send(ControlSocket.failure(
                         ExitCode.FAILED,
                         "The node already runs " + CONNECTIONS + " commands: try again when one has ended",
                         ""));
@@ -199,7 +199,7 @@ public final class ControlServer implements AutoCloseable {
 
     private void serve(SocketChannel connection) {
         try (connection) {
-            commands.answer(connection);
+            commands.serve(connection);
         } catch (IOException e) {
             LOG.debug("{}: a connection to a command broke", this, e);
         } finally {

@@ -28,9 +28,9 @@ import org.slf4j.LoggerFactory;
 final class Conversation {
     private static final Logger LOG = LoggerFactory.getLogger(Conversation.class);
     /** Idle timeout before the greeting and between two requests. */
-    private static final Duration IDLE_LIMIT = Duration.ofSeconds(30);
+    private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
     /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
-    private static final Duration STALL_LIMIT = Duration.ofMinutes(5);
+    private static final Duration STALL_TIMEOUT = Duration.ofMinutes(5);
 
     private final SocketChannel connection;
     private final MessageChannel channel;
@@ -43,26 +43,26 @@ final class Conversation {
     }
 
     /** Handles one request after another, until a request fails or the command closes the connection. */
-    void answer(Requests requests) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(IDLE_LIMIT, this::hangUp);
+    void serve(Requests requests) throws IOException {
+        Scheduler.Cancellable guard = scheduler.schedule(IDLE_TIMEOUT, this::disconnect);
         try {
             channel.greet();
         } finally {
             guard.cancel();
         }
         while (true) {
-            ByteString message = receive(IDLE_LIMIT);
+            ByteString message = receive(IDLE_TIMEOUT);
             if (message == null) {
                 return;
             }
             try {
-                DoneProto done = requests.carryOut(RequestProto.parseFrom(message), this);
+                DoneProto done = requests.execute(RequestProto.parseFrom(message), this);
                 send(ReplyProto.newBuilder().setDone(done).build());
             } catch (InvalidProtocolBufferException e) {
                 send(ControlSocket.failure(
                         ExitCode.FAILED, "The request is invalid: use the command line of the node's build", ""));
                 return;
-            } catch (HungUpException e) {
+            } catch (DisconnectedException e) {
                 throw e.why();
             } catch (CommandFailure e) {
                 send(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));
@@ -79,10 +79,10 @@ final class Conversation {
     }
 
     /** The connection is no longer usable. This is never a failure of the node. */
-    static final class HungUpException extends Exception {
+    static final class DisconnectedException extends Exception {
         private static final long serialVersionUID = 1L;
 
-        HungUpException(IOException why) {
+        DisconnectedException(IOException why) {
             super(why);
         }
 
@@ -93,26 +93,26 @@ final class Conversation {
 
     /** Returns the command's next upload. The command must not close the connection before the last one. */
     UploadProto nextUpload() throws IOException {
-        ByteString message = receive(STALL_LIMIT);
+        ByteString message = receive(STALL_TIMEOUT);
         if (message == null) {
             throw new EOFException("The command closed the connection before it had sent the whole file");
         }
         return UploadProto.parseFrom(message);
     }
 
-    void reply(ReplyProto reply) throws HungUpException {
+    void reply(ReplyProto reply) throws DisconnectedException {
         try {
             send(reply);
         } catch (IOException e) {
-            throw new HungUpException(e);
+            throw new DisconnectedException(e);
         }
     }
 
-    void data(ByteString data) throws HungUpException {
+    void data(ByteString data) throws DisconnectedException {
         reply(ReplyProto.newBuilder().setData(data).build());
     }
 
-    void progress(String task, long done, long total, boolean bytes) throws HungUpException {
+    void progress(String task, long done, long total, boolean bytes) throws DisconnectedException {
         reply(ReplyProto.newBuilder()
                 .setProgress(ProgressProto.newBuilder()
                         .setTask(task)
@@ -122,14 +122,14 @@ final class Conversation {
                 .build());
     }
 
-    void finding(ByteString path, String outcome) throws HungUpException {
+    void finding(ByteString path, String outcome) throws DisconnectedException {
         reply(ReplyProto.newBuilder()
                 .setFinding(FindingProto.newBuilder().setPath(path).setOutcome(outcome))
                 .build());
     }
 
     /** Shows a sentence to the user. */
-    void notice(String sentence) throws HungUpException {
+    void notice(String sentence) throws DisconnectedException {
         reply(ReplyProto.newBuilder().setNotice(sentence).build());
     }
 
@@ -151,7 +151,7 @@ final class Conversation {
 
     /** Sends {@code reply}. Closes the connection if the command does not read. */
     private void send(ReplyProto reply) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(STALL_LIMIT, this::hangUp);
+        Scheduler.Cancellable guard = scheduler.schedule(STALL_TIMEOUT, this::disconnect);
         try {
             channel.send(reply);
         } finally {
@@ -161,7 +161,7 @@ final class Conversation {
 
     /** Receives a message. Closes the connection after {@code limit} without one. */
     private @Nullable ByteString receive(Duration limit) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(limit, this::hangUp);
+        Scheduler.Cancellable guard = scheduler.schedule(limit, this::disconnect);
         try {
             return channel.receive();
         } finally {
@@ -169,7 +169,7 @@ final class Conversation {
         }
     }
 
-    private void hangUp() {
+    private void disconnect() {
         try {
             connection.close();
         } catch (IOException e) {

@@ -5,7 +5,7 @@ import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.proto.ControlProtocol.ContentProto;
@@ -32,8 +32,8 @@ final class GetRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(GetProto request, Conversation conversation)
-            throws IOException, StorageException, HungUpException, InterruptedException {
+    DoneProto execute(GetProto request, Conversation conversation)
+            throws IOException, StorageException, DisconnectedException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         try (OpenFile file =
                 open(path, conversation.deadline(Duration.ofMillis(request.getWaitMillis())), conversation)) {
@@ -49,7 +49,7 @@ final class GetRequest {
     }
 
     private OpenFile open(FilePath path, Deadline deadline, Conversation conversation)
-            throws IOException, StorageException, HungUpException, InterruptedException {
+            throws IOException, StorageException, DisconnectedException, InterruptedException {
         while (true) {
             try {
                 return node.files().open(path);
@@ -64,7 +64,7 @@ final class GetRequest {
     }
 
     private static void send(OpenFile file, Conversation conversation)
-            throws StorageException, HungUpException, EOFException {
+            throws StorageException, DisconnectedException, EOFException {
         ByteBuffer buffer = ByteBuffer.allocate(MessageChannel.DATA_BYTES);
         long position = 0;
         while (position < file.sizeBytes()) {

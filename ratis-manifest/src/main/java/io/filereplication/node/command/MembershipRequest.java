@@ -1,6 +1,6 @@
 package io.filereplication.node.command;
 
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
@@ -26,22 +26,22 @@ final class MembershipRequest {
 
     /** Adds a node that was started with {@code --join}. The node is a member when this method returns. */
     DoneProto add(JoinProto request, Conversation conversation)
-            throws HungUpException, MemberChangeException, InterruptedException {
+            throws DisconnectedException, MemberChangeException, InterruptedException {
         RaftPeer joining = RaftPeer.newBuilder()
                 .setId(request.getId())
                 .setAddress(request.getAddress())
                 .setDataStreamAddress(request.getDataStreamAddress())
                 .build();
-        return carryOut(
+        return execute(
                 change -> change.add(joining, Duration.ofMillis(request.getWaitMillis())),
                 request.getForce(),
                 conversation);
     }
 
     DoneProto remove(LeaveProto request, Conversation conversation)
-            throws HungUpException, MemberChangeException, InterruptedException {
+            throws DisconnectedException, MemberChangeException, InterruptedException {
         RaftPeerId leaving = RaftPeerId.valueOf(request.getId());
-        return carryOut(
+        return execute(
                 change -> change.remove(leaving, Duration.ofMillis(request.getWaitMillis())),
                 request.getForce(),
                 conversation);
@@ -53,12 +53,12 @@ final class MembershipRequest {
         List<RaftPeer> on(MemberChange change) throws MemberChangeException, InterruptedException;
     }
 
-    private DoneProto carryOut(Action action, boolean isForced, Conversation conversation)
-            throws HungUpException, MemberChangeException, InterruptedException {
+    private DoneProto execute(Action action, boolean isForced, Conversation conversation)
+            throws DisconnectedException, MemberChangeException, InterruptedException {
         MemberChange change = node.group().changeMembers().whileWaiting(reason -> {
             try {
                 conversation.progress(reason, 0, 0, false);
-            } catch (HungUpException e) {
+            } catch (DisconnectedException e) {
                 throw new UncheckedIOException(e.why());
             }
         });
@@ -66,7 +66,7 @@ final class MembershipRequest {
             List<RaftPeer> voters = action.on(isForced ? change.force() : change);
             return Conversation.done(ExitCode.OK, Map.of("members", (long) voters.size()));
         } catch (UncheckedIOException e) {
-            throw new HungUpException(Objects.requireNonNull(e.getCause()));
+            throw new DisconnectedException(Objects.requireNonNull(e.getCause()));
         }
     }
 }

@@ -4,7 +4,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.StorageException;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -30,8 +30,8 @@ final class RegisterRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(RegisterProto request, Conversation conversation)
-            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+    DoneProto execute(RegisterProto request, Conversation conversation)
+            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         Attributes attributes = Attributes.of(request.getAttributesMap());
         Waiting waiting = new Waiting(node, conversation);
         waiting.awaitCurrent();

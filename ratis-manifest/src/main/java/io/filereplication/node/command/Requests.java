@@ -6,7 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
@@ -57,8 +57,8 @@ public final class Requests {
     }
 
     /** Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned. */
-    DoneProto carryOut(RequestProto request, Conversation conversation)
-            throws CommandFailure, HungUpException, InterruptedException {
+    DoneProto execute(RequestProto request, Conversation conversation)
+            throws CommandFailure, DisconnectedException, InterruptedException {
         if (hasUnknownField(request)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -66,19 +66,19 @@ public final class Requests {
         }
         try {
             return switch (request.getCommandCase()) {
-                case CHANGE -> change.carryOut(request.getChange(), conversation);
-                case REGISTER -> new RegisterRequest(node).carryOut(request.getRegister(), conversation);
-                case BACKUP -> new BackupRequest(node, storageRoot, conversation).carryOut(request.getBackup());
-                case RESTORE_BACKUP -> change.carryOut(request.getRestoreBackup(), conversation);
-                case GET -> get.carryOut(request.getGet(), conversation);
+                case CHANGE -> change.execute(request.getChange(), conversation);
+                case REGISTER -> new RegisterRequest(node).execute(request.getRegister(), conversation);
+                case BACKUP -> new BackupRequest(node, storageRoot, conversation).execute(request.getBackup());
+                case RESTORE_BACKUP -> change.execute(request.getRestoreBackup(), conversation);
+                case GET -> get.execute(request.getGet(), conversation);
                 case LIST -> list(request.getList(), conversation);
                 case HOLDERS -> holders(request.getHolders(), conversation);
                 case STATUS -> status(request.getStatus(), conversation);
-                case VERIFY -> verify.carryOut(request.getVerify(), conversation);
-                case CATCH_UP -> catchUp.carryOut(request.getCatchUp(), conversation);
+                case VERIFY -> verify.execute(request.getVerify(), conversation);
+                case CATCH_UP -> catchUp.execute(request.getCatchUp(), conversation);
                 case ADD_MEMBER -> membership.add(request.getAddMember(), conversation);
                 case REMOVE_MEMBER -> membership.remove(request.getRemoveMember(), conversation);
-                case VIEW -> view.carryOut(request.getView(), conversation);
+                case VIEW -> view.execute(request.getView(), conversation);
                 case DELETED -> deleted(request.getDeleted().getPrefix(), conversation);
                 case ENABLE_FORMAT ->
                     Conversation.done(
@@ -100,7 +100,7 @@ public final class Requests {
                         .anyMatch(value -> value instanceof Message inside && hasUnknownField(inside));
     }
 
-    private DoneProto list(ListProto request, Conversation conversation) throws HungUpException {
+    private DoneProto list(ListProto request, Conversation conversation) throws DisconnectedException {
         if (!request.getPath().isEmpty()) {
             FileEntry entry = node.group()
                     .manifest()
@@ -116,7 +116,7 @@ public final class Requests {
     }
 
     /** Sends {@code entries}, a few hundred per message. */
-    static void entries(List<FileEntry> entries, Conversation conversation) throws HungUpException {
+    static void entries(List<FileEntry> entries, Conversation conversation) throws DisconnectedException {
         for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
             EntriesProto.Builder reply = EntriesProto.newBuilder();
             entries.subList(from, Math.min(entries.size(), from + ENTRIES_AT_ONCE))
@@ -125,7 +125,7 @@ public final class Requests {
         }
     }
 
-    private DoneProto deleted(String prefix, Conversation conversation) throws HungUpException {
+    private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
         List<DeletedFile> files = node.files().deleted(prefix);
         for (int from = 0; from < files.size(); from += ENTRIES_AT_ONCE) {
             DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
@@ -139,7 +139,7 @@ public final class Requests {
     }
 
     private DoneProto status(MembersProto request, Conversation conversation)
-            throws HungUpException, ExecutionException, InterruptedException {
+            throws DisconnectedException, ExecutionException, InterruptedException {
         if (request.getWaitMillis() == 0) {
             reply(
                     node.group().members().here().id(),
@@ -159,7 +159,7 @@ public final class Requests {
     }
 
     private DoneProto holders(MembersProto request, Conversation conversation)
-            throws HungUpException, ExecutionException, InterruptedException {
+            throws DisconnectedException, ExecutionException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         replyAll(
                 node.group()
@@ -172,20 +172,20 @@ public final class Requests {
     }
 
     private static <T> void replyAll(
-            Map<NodeId, MemberAnswer<T>> answers, Function<T, ByteString> encode, Conversation conversation)
-            throws HungUpException {
-        for (Map.Entry<NodeId, MemberAnswer<T>> answer : answers.entrySet()) {
-            reply(answer.getKey(), answer.getValue(), encode, conversation);
+            Map<NodeId, MemberAnswer<T>> results, Function<T, ByteString> encode, Conversation conversation)
+            throws DisconnectedException {
+        for (Map.Entry<NodeId, MemberAnswer<T>> result : results.entrySet()) {
+            reply(result.getKey(), result.getValue(), encode, conversation);
         }
     }
 
     private static <T> void reply(
-            NodeId member, MemberAnswer<T> answer, Function<T, ByteString> encode, Conversation conversation)
-            throws HungUpException {
+            NodeId member, MemberAnswer<T> result, Function<T, ByteString> encode, Conversation conversation)
+            throws DisconnectedException {
         MemberProto.Builder reply = MemberProto.newBuilder().setId(member.value());
-        if (answer instanceof MemberAnswer.Answered<T> answered) {
-            reply.setAnswer(encode.apply(answered.said()));
-        } else if (answer instanceof MemberAnswer.Silent<T> silent) {
+        if (result instanceof MemberAnswer.Answered<T> answered) {
+            reply.setStatus(encode.apply(answered.said()));
+        } else if (result instanceof MemberAnswer.Silent<T> silent) {
             reply.setReason(silent.reason());
         }
         conversation.reply(ReplyProto.newBuilder().setMember(reply).build());

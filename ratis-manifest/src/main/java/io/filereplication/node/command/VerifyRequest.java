@@ -5,7 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -45,8 +45,8 @@ final class VerifyRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(VerifyProto request, Conversation conversation)
-            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+    DoneProto execute(VerifyProto request, Conversation conversation)
+            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         if (request.getAccept()) {
             accept(request.getForce(), conversation);
         }
@@ -58,7 +58,7 @@ final class VerifyRequest {
     }
 
     private void accept(boolean force, Conversation conversation)
-            throws HungUpException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         node.files().awaitCurrent().get();
         Surplus surplus = node.group().surplus();
         if (!surplus.areRestorable() && !force) {
@@ -104,7 +104,7 @@ final class VerifyRequest {
             this.conversation = conversation;
         }
 
-        void hash() throws HungUpException, InterruptedException {
+        void hash() throws DisconnectedException, InterruptedException {
             Manifest manifest = node.group().manifest();
             boolean all = request.getPrefix().isEmpty();
             long total = all ? manifest.bytes() : 0;
@@ -121,7 +121,7 @@ final class VerifyRequest {
             conversation.progress("verifying", bytes, bytes, true);
         }
 
-        private void take(FileEntry entry, Verified found) throws HungUpException {
+        private void take(FileEntry entry, Verified found) throws DisconnectedException {
             files++;
             bytes += entry.sizeBytes();
             switch (found) {
@@ -138,7 +138,7 @@ final class VerifyRequest {
             }
         }
 
-        private void repair(FileEntry entry, String outcome) throws HungUpException {
+        private void repair(FileEntry entry, String outcome) throws DisconnectedException {
             conversation.finding(utf8(entry.path()), outcome);
             if (repairs.size() < MAX_REPAIRS) {
                 repairs.add(entry);
@@ -147,7 +147,7 @@ final class VerifyRequest {
             }
         }
 
-        void findUnregistered() throws StorageException, HungUpException {
+        void findUnregistered() throws StorageException, DisconnectedException {
             List<FilePath> named = new ArrayList<>();
             node.files().unregistered(request.getPrefix(), path -> {
                 unregistered++;
@@ -160,7 +160,7 @@ final class VerifyRequest {
             }
         }
 
-        void awaitRepairs() throws HungUpException, InterruptedException {
+        void awaitRepairs() throws DisconnectedException, InterruptedException {
             long wanted = repairs.size();
             Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
             while (true) {

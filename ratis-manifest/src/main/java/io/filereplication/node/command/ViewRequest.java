@@ -4,7 +4,7 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.PendingView;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -26,8 +26,8 @@ final class ViewRequest {
         this.node = node;
     }
 
-    DoneProto carryOut(ViewProto request, Conversation conversation)
-            throws StorageException, HungUpException, InterruptedException, CommandFailure {
+    DoneProto execute(ViewProto request, Conversation conversation)
+            throws StorageException, DisconnectedException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         // Read before the view is made: if files change in between, the next request makes a new view.
         long last = node.files().lastSwitch();
@@ -63,7 +63,7 @@ final class ViewRequest {
     /** Polls until all files are here. Returns null after the deadline. */
     static @Nullable View await(
             PendingView pending, @Nullable Path directory, Deadline deadline, Conversation conversation)
-            throws StorageException, HungUpException, InterruptedException {
+            throws StorageException, DisconnectedException, InterruptedException {
         View view = pending.poll(directory);
         while (view == null && !deadline.isOver()) {
             conversation.progress("waiting until the node has all files", 0, 0, false);

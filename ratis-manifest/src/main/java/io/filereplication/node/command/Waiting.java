@@ -1,7 +1,7 @@
 package io.filereplication.node.command;
 
 import io.filereplication.NodeId;
-import io.filereplication.node.command.Conversation.HungUpException;
+import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.MemberAnswer;
@@ -23,11 +23,11 @@ import java.util.stream.Collectors;
 final class Waiting {
     private static final Duration POLL = Duration.ofMillis(200);
     private static final Duration SILENCE = Duration.ofSeconds(3);
-    private static final Duration ANSWER_LIMIT = Duration.ofSeconds(2);
+    private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
     private final FileReplicationNode node;
     private final Conversation conversation;
-    private String said = "";
+    private String lastReason = "";
 
     Waiting(FileReplicationNode node, Conversation conversation) {
         this.node = node;
@@ -37,11 +37,11 @@ final class Waiting {
     /** Returns the number of finished steps, and may report it as progress. */
     @FunctionalInterface
     interface Steps {
-        long done() throws HungUpException;
+        long done() throws DisconnectedException;
     }
 
     /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
-    void awaitCurrent() throws InterruptedException, HungUpException, CommandFailure {
+    void awaitCurrent() throws InterruptedException, DisconnectedException, CommandFailure {
         try {
             Void unused = await(node.files().awaitCurrent());
         } catch (ExecutionException e) {
@@ -50,13 +50,13 @@ final class Waiting {
     }
 
     /** Returns the result of {@code future}, which the cluster completes. */
-    <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, HungUpException {
+    <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, DisconnectedException {
         return await(future, () -> 0);
     }
 
     /** Waits without a timeout, and reports the reason whenever {@code steps} stop growing. */
     <T> T await(CompletableFuture<T> future, Steps steps)
-            throws InterruptedException, ExecutionException, HungUpException {
+            throws InterruptedException, ExecutionException, DisconnectedException {
         long last = 0;
         Deadline silence = conversation.deadline(SILENCE);
         while (true) {
@@ -75,20 +75,20 @@ final class Waiting {
         }
     }
 
-    private void explain() throws InterruptedException, ExecutionException, HungUpException {
+    private void explain() throws InterruptedException, ExecutionException, DisconnectedException {
         NodeStatus here = node.group().members().here();
-        Map<NodeId, MemberAnswer<NodeStatus>> answers =
-                node.group().members().nodes(ANSWER_LIMIT).get();
+        Map<NodeId, MemberAnswer<NodeStatus>> replies =
+                node.group().members().nodes(MEMBER_TIMEOUT).get();
         List<NodeId> voters = here.members().stream()
                 .filter(member -> !member.isListener())
                 .map(NodeStatus.Member::id)
                 .toList();
         List<NodeId> silent = voters.stream()
-                .filter(voter -> !(answers.get(voter) instanceof MemberAnswer.Answered))
+                .filter(voter -> !(replies.get(voter) instanceof MemberAnswer.Answered))
                 .toList();
         String reason = reason(voters.size(), silent, here.leader() != null);
-        if (!reason.equals(said)) {
-            said = reason;
+        if (!reason.equals(lastReason)) {
+            lastReason = reason;
             conversation.notice(reason);
         }
     }

@@ -80,7 +80,7 @@ public final class ControlClient implements AutoCloseable {
         try {
             channel.send(message);
         } catch (IOException e) {
-            throw lastWord(e);
+            throw pendingFailure(e);
         }
     }
 
@@ -124,7 +124,7 @@ public final class ControlClient implements AutoCloseable {
      * Returns the node's own error if there is one. A node that cancels a request sends the reason before it closes the
      * connection, and this reason is more helpful than "broken pipe".
      */
-    private CommandFailure lastWord(IOException brokenPipe) {
+    private CommandFailure pendingFailure(IOException brokenPipe) {
         try {
             for (ReplyProto reply = next(); reply != null; reply = next()) {
                 if (reply.hasFailure()) {
@@ -137,8 +137,8 @@ public final class ControlClient implements AutoCloseable {
         return lost(brokenPipe);
     }
 
-    private static CommandFailure failure(FailureProto said) {
-        return new CommandFailure(ExitCode.of(said.getCode()), said.getSentence(), said.getStackTrace());
+    private static CommandFailure failure(FailureProto failure) {
+        return new CommandFailure(ExitCode.of(failure.getCode()), failure.getSentence(), failure.getStackTrace());
     }
 
     private CommandFailure lost(@Nullable IOException why) {

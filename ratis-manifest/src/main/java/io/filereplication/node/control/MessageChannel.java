@@ -41,7 +41,8 @@ public final class MessageChannel implements AutoCloseable {
         try {
             sendGreeting();
         } catch (IOException e) {
-            // An overloaded node closes the connection at once, but sends the reason first. So the read below may succeed.
+            // An overloaded node closes the connection at once, but sends the reason first. So the read below may
+            // succeed.
             unsent = e;
         }
         ByteBuffer theirs = read(GREETING.length);

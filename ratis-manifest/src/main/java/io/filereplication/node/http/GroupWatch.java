@@ -28,21 +28,21 @@ import org.jspecify.annotations.Nullable;
  */
 final class GroupWatch {
     /** Timeout of a member's reply. */
-    static final Duration LIMIT = Duration.ofSeconds(2);
+    static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     private static final Duration SHARED = Duration.ofSeconds(1);
     /** A member that has not applied an entry after this time is late. */
     private static final Duration LATE = Duration.ofSeconds(2);
     /** An older sample is not used to compute rates. */
-    private static final Duration LONGEST_RATE = Duration.ofSeconds(30);
+    private static final Duration MAX_SAMPLE_AGE = Duration.ofSeconds(30);
 
     private final Members members;
     private final Predicate<NodeId> isStranger;
     private final Function<NodeId, Optional<Duration>> sinceAnswer;
     private final Ticker time;
-    private @Nullable CompletableFuture<Look> latest;
-    private long askedNanos;
-    private @Nullable Look earlier;
+    private @Nullable CompletableFuture<Sample> latest;
+    private long requestedNanos;
+    private @Nullable Sample earlier;
 
     /**
      * @param isStranger returns true if the log of a member has another history
@@ -65,35 +65,35 @@ final class GroupWatch {
      * @param sinceAnswer for each unreachable member, the time since its last reply; without members that never replied
      * @param rates for each receiving member, the bytes per second from each sender; null until there are two samples
      */
-    record Look(
+    record Sample(
             long nanos,
             GroupOverview group,
             Map<NodeId, Duration> sinceAnswer,
             @Nullable Map<NodeId, Map<NodeId, Long>> rates) {}
 
-    /** The state of the group, at most a second old. Completes within {@link #LIMIT}, or a second later if the node is closing. */
-    CompletableFuture<Look> look() {
-        CompletableFuture<Look> asked = new CompletableFuture<>();
+    /** The state of the group, at most a second old. Completes within {@link #TIMEOUT}, or a second later if the node is closing. */
+    CompletableFuture<Sample> sample() {
+        CompletableFuture<Sample> pending = new CompletableFuture<>();
         synchronized (this) {
             long now = time.nanoTime();
-            if (latest != null && (!latest.isDone() || now - askedNanos < SHARED.toNanos())) {
+            if (latest != null && (!latest.isDone() || now - requestedNanos < SHARED.toNanos())) {
                 return latest;
             }
-            latest = asked;
-            askedNanos = now;
+            latest = pending;
+            requestedNanos = now;
         }
         // Starting from a completed future turns a thrown exception into a failed future. Otherwise the page would
         // hang.
-        CompletableFuture<Void> unused = CompletableFuture.completedFuture(LIMIT)
+        CompletableFuture<Void> unused = CompletableFuture.completedFuture(TIMEOUT)
                 .thenCompose(members::nodes)
-                .orTimeout(LIMIT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS)
+                .orTimeout(TIMEOUT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS)
                 .exceptionally(failure -> onlyThisNode())
-                .thenAccept(answers -> asked.complete(compare(answers)))
+                .thenAccept(replies -> pending.complete(compare(replies)))
                 .exceptionally(failure -> {
-                    asked.completeExceptionally(failure);
+                    pending.completeExceptionally(failure);
                     return null;
                 });
-        return asked;
+        return pending;
     }
 
     private Map<NodeId, MemberAnswer<NodeStatus>> onlyThisNode() {
@@ -101,22 +101,22 @@ final class GroupWatch {
         return Map.of(here.id(), new MemberAnswer.Answered<>(here));
     }
 
-    private synchronized Look compare(Map<NodeId, MemberAnswer<NodeStatus>> answers) {
+    private synchronized Sample compare(Map<NodeId, MemberAnswer<NodeStatus>> replies) {
         long now = time.nanoTime();
-        Look before = earlier;
+        Sample before = earlier;
         long age = before == null ? 0 : now - before.nanos();
-        Set<NodeId> strangers = answers.keySet().stream().filter(isStranger).collect(Collectors.toSet());
+        Set<NodeId> strangers = replies.keySet().stream().filter(isStranger).collect(Collectors.toSet());
         long due = before != null && age >= LATE.toNanos() ? before.group().committedIndex() : -1;
-        GroupOverview overview = new GroupOverview(answers, strangers, due);
+        GroupOverview overview = new GroupOverview(replies, strangers, due);
         Map<NodeId, Duration> contacts = new HashMap<>();
         overview.silent().keySet().forEach(id -> sinceAnswer.apply(id).ifPresent(since -> contacts.put(id, since)));
         Map<NodeId, Map<NodeId, Long>> rates =
-                before == null || age > LONGEST_RATE.toNanos() ? null : rates(before.group(), overview);
-        Look look = new Look(now, overview, contacts, rates);
+                before == null || age > MAX_SAMPLE_AGE.toNanos() ? null : rates(before.group(), overview);
+        Sample sample = new Sample(now, overview, contacts, rates);
         if (before == null || age >= LATE.toNanos()) {
-            earlier = look;
+            earlier = sample;
         }
-        return look;
+        return sample;
     }
 
     static Map<NodeId, Map<NodeId, Long>> rates(GroupOverview before, GroupOverview now) {

@@ -66,7 +66,8 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe.
  */
 @SuppressWarnings(
-        "FutureReturnValueIgnored") // If sending a response fails, its connection is closed, so the future is not needed.
+        "FutureReturnValueIgnored") // If sending a response fails, its connection is closed, so the future is not
+                                    // needed.
 public final class HttpEndpoint implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(HttpEndpoint.class);
     private static final int THREADS = 2;
@@ -81,7 +82,7 @@ public final class HttpEndpoint implements AutoCloseable {
     private final GroupWatch watch;
     private final Runbook runbook = Runbook.load();
     private final EventLoopGroup network;
-    private final EventExecutorGroup answering;
+    private final EventExecutorGroup handlers;
     private final AtomicInteger connections = new AtomicInteger();
     private final Channel server;
 
@@ -92,7 +93,7 @@ public final class HttpEndpoint implements AutoCloseable {
         this.watch = new GroupWatch(group.members(), group::hasOtherHistory, group::sinceAnswer, System::nanoTime);
         this.network = new NioEventLoopGroup(1, threads("-http"));
         // Own threads, because reading the status may wait for a lock, and that must not block the network threads.
-        this.answering = new DefaultEventExecutorGroup(THREADS, threads("-http-answer"));
+        this.handlers = new DefaultEventExecutorGroup(THREADS, threads("-http-answer"));
         ChannelFuture bound = new ServerBootstrap()
                 .group(network)
                 .channel(NioServerSocketChannel.class)
@@ -149,14 +150,14 @@ public final class HttpEndpoint implements AutoCloseable {
         return (InetSocketAddress) server.localAddress();
     }
 
-    private record Answer(HttpResponseStatus status, String type, String text) {}
+    private record Reply(HttpResponseStatus status, String type, String text) {}
 
-    private CompletableFuture<Answer> answer(FullHttpRequest request) {
+    private CompletableFuture<Reply> reply(FullHttpRequest request) {
         if (request.decoderResult().isFailure()) {
-            return now(new Answer(HttpResponseStatus.BAD_REQUEST, TEXT, "This is not a valid request\n"));
+            return now(new Reply(HttpResponseStatus.BAD_REQUEST, TEXT, "This is not a valid request\n"));
         }
         if (!request.method().equals(HttpMethod.GET) && !request.method().equals(HttpMethod.HEAD)) {
-            return now(new Answer(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
+            return now(new Reply(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
         }
         try {
             return route(new QueryStringDecoder(request.uri()).path(), request.headers())
@@ -166,57 +167,57 @@ public final class HttpEndpoint implements AutoCloseable {
         }
     }
 
-    private static CompletableFuture<Answer> now(Answer answer) {
-        return CompletableFuture.completedFuture(answer);
+    private static CompletableFuture<Reply> now(Reply reply) {
+        return CompletableFuture.completedFuture(reply);
     }
 
-    private Answer failed(Throwable failure) {
+    private Reply failed(Throwable failure) {
         LOG.error("{}: a request failed", this, failure);
-        return new Answer(HttpResponseStatus.INTERNAL_SERVER_ERROR, TEXT, "The request failed: see the node's log\n");
+        return new Reply(HttpResponseStatus.INTERNAL_SERVER_ERROR, TEXT, "The request failed: see the node's log\n");
     }
 
-    private CompletableFuture<Answer> route(String path, HttpHeaders headers) {
+    private CompletableFuture<Reply> route(String path, HttpHeaders headers) {
         return switch (path) {
             // The page needs the other members' replies, which can take seconds. No thread blocks meanwhile.
-            case "/" -> watch.look().thenApplyAsync(look -> page(look, headers), answering);
+            case "/" -> watch.sample().thenApplyAsync(sample -> page(sample, headers), handlers);
             case "/health" -> now(reasons(probe.needsRestart()));
             case "/ready" -> now(reasons(probe.notReady()));
             case "/metrics" ->
-                now(new Answer(HttpResponseStatus.OK, PrometheusText.CONTENT_TYPE, node.prometheusMetrics()));
+                now(new Reply(HttpResponseStatus.OK, PrometheusText.CONTENT_TYPE, node.prometheusMetrics()));
             case "/runbook" ->
-                now(runbook.isEmpty() ? notFound() : new Answer(HttpResponseStatus.OK, HTML, runbook.page()));
+                now(runbook.isEmpty() ? notFound() : new Reply(HttpResponseStatus.OK, HTML, runbook.page()));
             default -> now(notFound());
         };
     }
 
-    private static Answer notFound() {
-        return new Answer(HttpResponseStatus.NOT_FOUND, TEXT, "Use /, /health, /ready or /metrics\n");
+    private static Reply notFound() {
+        return new Reply(HttpResponseStatus.NOT_FOUND, TEXT, "Use /, /health, /ready or /metrics\n");
     }
 
-    private Answer page(GroupWatch.Look look, HttpHeaders headers) {
+    private Reply page(GroupWatch.Sample sample, HttpHeaders headers) {
         StatusPage page = new StatusPage(
-                node.toString(), node.group().members().here(), probe.notReady(), look, Instant.now(), runbook);
+                node.toString(), node.group().members().here(), probe.notReady(), sample, Instant.now(), runbook);
         return headers.get(HttpHeaderNames.ACCEPT, "").contains("text/html")
-                ? new Answer(HttpResponseStatus.OK, HTML, page.html())
-                : new Answer(HttpResponseStatus.OK, TEXT, page.text());
+                ? new Reply(HttpResponseStatus.OK, HTML, page.html())
+                : new Reply(HttpResponseStatus.OK, TEXT, page.text());
     }
 
-    private static Answer reasons(List<String> reasons) {
-        Map<String, Object> answer = new LinkedHashMap<>();
-        answer.put("ok", reasons.isEmpty());
-        answer.put("reasons", reasons);
-        return new Answer(
+    private static Reply reasons(List<String> reasons) {
+        Map<String, Object> reply = new LinkedHashMap<>();
+        reply.put("ok", reasons.isEmpty());
+        reply.put("reasons", reasons);
+        return new Reply(
                 reasons.isEmpty() ? HttpResponseStatus.OK : HttpResponseStatus.SERVICE_UNAVAILABLE,
                 "application/json",
-                Json.text(answer) + "\n");
+                Json.text(reply) + "\n");
     }
 
-    private static FullHttpResponse response(boolean withBody, Answer answer) {
-        byte[] body = answer.text().getBytes(StandardCharsets.UTF_8);
+    private static FullHttpResponse response(boolean withBody, Reply reply) {
+        byte[] body = reply.text().getBytes(StandardCharsets.UTF_8);
         FullHttpResponse response = new DefaultFullHttpResponse(
-                HttpVersion.HTTP_1_1, answer.status(), Unpooled.wrappedBuffer(withBody ? body : new byte[0]));
+                HttpVersion.HTTP_1_1, reply.status(), Unpooled.wrappedBuffer(withBody ? body : new byte[0]));
         response.headers()
-                .set(HttpHeaderNames.CONTENT_TYPE, answer.type())
+                .set(HttpHeaderNames.CONTENT_TYPE, reply.type())
                 .set(HttpHeaderNames.CONTENT_LENGTH, body.length)
                 .set(HttpHeaderNames.CACHE_CONTROL, HttpHeaderValues.NO_STORE)
                 .set(HttpHeaderNames.VARY, HttpHeaderNames.ACCEPT)
@@ -224,7 +225,7 @@ public final class HttpEndpoint implements AutoCloseable {
                 .set("x-content-type-options", "nosniff")
                 .set("referrer-policy", "no-referrer")
                 .set(HttpHeaderNames.CONNECTION, HttpHeaderValues.CLOSE);
-        if (answer.status().equals(HttpResponseStatus.METHOD_NOT_ALLOWED)) {
+        if (reply.status().equals(HttpResponseStatus.METHOD_NOT_ALLOWED)) {
             response.headers().set(HttpHeaderNames.ALLOW, "GET, HEAD");
         }
         return response;
@@ -244,17 +245,17 @@ public final class HttpEndpoint implements AutoCloseable {
             channel.pipeline()
                     .addLast(new HttpServerCodec())
                     .addLast(new HttpObjectAggregator(REQUEST_BYTES, true))
-                    .addLast(answering, new Answering());
+                    .addLast(handlers, new RequestHandler());
         }
     }
 
-    private final class Answering extends SimpleChannelInboundHandler<FullHttpRequest> {
+    private final class RequestHandler extends SimpleChannelInboundHandler<FullHttpRequest> {
         @Override
         protected void channelRead0(ChannelHandlerContext context, FullHttpRequest request) {
             boolean withBody = !request.method().equals(HttpMethod.HEAD);
-            answer(request)
-                    .thenAccept(answer ->
-                            context.writeAndFlush(response(withBody, answer)).addListener(ChannelFutureListener.CLOSE));
+            reply(request)
+                    .thenAccept(reply ->
+                            context.writeAndFlush(response(withBody, reply)).addListener(ChannelFutureListener.CLOSE));
         }
 
         @Override
@@ -269,7 +270,7 @@ public final class HttpEndpoint implements AutoCloseable {
     public void close() {
         server.close().awaitUninterruptibly();
         network.shutdownGracefully(0, SECONDS, TimeUnit.SECONDS).awaitUninterruptibly(SECONDS, TimeUnit.SECONDS);
-        answering.shutdownGracefully(0, SECONDS, TimeUnit.SECONDS);
+        handlers.shutdownGracefully(0, SECONDS, TimeUnit.SECONDS);
     }
 
     @Override

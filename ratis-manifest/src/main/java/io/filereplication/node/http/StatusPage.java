@@ -23,12 +23,12 @@ import java.util.stream.Collectors;
  * @param name this node and its group
  * @param here this node's status
  * @param notReady the reasons why this node is not ready
- * @param look the state of all members
+ * @param sample the state of all members
  * @param at the time of the sample
  * @param runbook explains the problems
  */
 record StatusPage(
-        String name, NodeStatus here, List<String> notReady, GroupWatch.Look look, Instant at, Runbook runbook) {
+        String name, NodeStatus here, List<String> notReady, GroupWatch.Sample sample, Instant at, Runbook runbook) {
     private static final int REFRESH_SECONDS = 5;
     /** The first page has no rates yet. */
     private static final int FIRST_REFRESH_SECONDS = 2;
@@ -55,7 +55,7 @@ record StatusPage(
     }
 
     private GroupOverview group() {
-        return look.group();
+        return sample.group();
     }
 
     /** One sentence for each problem. Members that report the same problem share a sentence. */
@@ -75,7 +75,7 @@ record StatusPage(
     }
 
     private String lastContact(NodeId silent) {
-        Duration since = look.sinceAnswer().get(silent);
+        Duration since = sample.sinceAnswer().get(silent);
         return since == null
                 ? "It has not answered since " + here.id() + " was started"
                 : "Last contact: " + duration(since) + " ago";
@@ -163,7 +163,8 @@ record StatusPage(
                 at.truncatedTo(ChronoUnit.SECONDS),
                 here.id(),
                 runbook.isEmpty() ? "" : Html.of(". <a href=\"/runbook\">Runbook</a>"));
-        return Html.page(summary + " – " + name, look.rates() == null ? FIRST_REFRESH_SECONDS : REFRESH_SECONDS, body);
+        return Html.page(
+                summary + " – " + name, sample.rates() == null ? FIRST_REFRESH_SECONDS : REFRESH_SECONDS, body);
     }
 
     private Html problem(String sentence) {
@@ -176,7 +177,7 @@ record StatusPage(
     }
 
     private Html silentMember(NodeId id) {
-        Duration since = look.sinceAnswer().get(id);
+        Duration since = sample.sinceAnswer().get(id);
         return row(
                 id,
                 State.DOWN,
@@ -267,7 +268,7 @@ record StatusPage(
     }
 
     private Html transfers() {
-        Map<NodeId, Map<NodeId, Long>> rates = look.rates();
+        Map<NodeId, Map<NodeId, Long>> rates = sample.rates();
         if (rates == null) {
             return Html.of("<p>Measuring …</p>");
         }

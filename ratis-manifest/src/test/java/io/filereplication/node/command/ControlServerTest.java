@@ -29,7 +29,7 @@ class ControlServerTest {
     Path directory;
 
     /** Rejects the second task, which is the first connection. */
-    private static final class RefusesOnce implements Scheduler {
+    private static final class RejectsOnce implements Scheduler {
         private final Scheduler real = new ThreadScheduler("control-test", 3);
         private final AtomicInteger tasks = new AtomicInteger();
 
@@ -66,9 +66,9 @@ class ControlServerTest {
     void aConnectionThatNoWorkerHasRoomForIsHungUpOnAndTheNextIsServed() throws Exception {
         Path path = directory.resolve("s");
         try (ControlServer server = ControlServer.listen(
-                        path, "test", new RefusesOnce(), connection -> connection.write(ByteBuffer.wrap(new byte[7])));
-                SocketChannel refused = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
-            assertThat(refused.read(ByteBuffer.allocate(10)))
+                        path, "test", new RejectsOnce(), connection -> connection.write(ByteBuffer.wrap(new byte[7])));
+                SocketChannel rejected = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+            assertThat(rejected.read(ByteBuffer.allocate(10)))
                     .as("%s closes the connection", server)
                     .isEqualTo(-1);
 

@@ -19,7 +19,7 @@ class FailuresTest {
     }
 
     @Test
-    void aCommandThatGotNoAnswerBeforeItsWorkHasDoneNothing() {
+    void aCommandThatGotNoReplyBeforeItsWorkHasDoneNothing() {
         CommandFailure failure = Failures.beforeWork(
                 new ExecutionException(new OutcomeUnknownException("no answer", new CompletableFuture<>())));
 

@@ -12,7 +12,7 @@ class WaitingTest {
     private static final NodeId N3 = NodeId.of("n3");
 
     @Test
-    void namesTheVotersThatDoNotAnswer() {
+    void namesTheVotersThatDoNotReply() {
         assertThat(Waiting.reason(3, List.of(N2, N3), true))
                 .isEqualTo("Waiting for a majority of the 3 voters: n2, n3 do not answer");
         assertThat(Waiting.reason(3, List.of(N3), false)).isEqualTo("Waiting for a leader: n3 does not answer");

@@ -47,7 +47,7 @@ class NodePropertiesTest {
     }
 
     @Test
-    void aFileInUtf16IsReadAndOneInLatin1IsRefused() throws Exception {
+    void aFileInUtf16IsReadAndOneInLatin1IsRejected() throws Exception {
         assertThat(read("\ufeff" + TEXT, StandardCharsets.UTF_16LE)).isEqualTo(VALUES);
         assertThat(read("\ufeff" + TEXT, StandardCharsets.UTF_16BE)).isEqualTo(VALUES);
         assertThatThrownBy(() -> read("node.group = \u00e4", StandardCharsets.ISO_8859_1))

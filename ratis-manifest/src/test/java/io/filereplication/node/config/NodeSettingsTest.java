@@ -114,11 +114,11 @@ class NodeSettingsTest {
 
     @Test
     void aSettingOfRatisIsNotReplacedWithoutAWord() {
-        refused(
+        rejected(
                 "raft.grpc.server.host is '127.0.0.2'",
                 values(NodeSettings.LISTEN, "127.0.0.1", "raft.grpc.server.host", "127.0.0.2"));
-        refused("node.listen is 'host:1'", values(NodeSettings.LISTEN, "host:1"));
-        refused("node.listen 'host:1:70000' has the port 70000", values(NodeSettings.LISTEN, "host:1:70000"));
+        rejected("node.listen is 'host:1'", values(NodeSettings.LISTEN, "host:1"));
+        rejected("node.listen 'host:1:70000' has the port 70000", values(NodeSettings.LISTEN, "host:1:70000"));
     }
 
     @Test
@@ -128,15 +128,15 @@ class NodeSettingsTest {
         Map<String, String> withoutPeers = values();
         withoutPeers.remove(NodeSettings.PEERS);
 
-        refused("--id", withoutId);
-        refused("--peer", withoutPeers);
-        refused("--peer n9=", values(NodeSettings.ID, "n9"));
-        refused("node.peer", values("node.peer", "x"));
-        refused("file.replication.pull.workers", values("file.replication.pull.wokers", "9"));
-        refused("no setting rafft.server.port", values("rafft.server.port", "9"));
-        refused("twice", values(NodeSettings.PEERS, "n1=127.0.0.1:1:2,n1=127.0.0.1:3:4"));
-        refused("node.http", values(NodeSettings.HTTP, "8470"));
-        refused("node.tls.certificate", values("node.tls.key", "/dev/null"));
+        rejected("--id", withoutId);
+        rejected("--peer", withoutPeers);
+        rejected("--peer n9=", values(NodeSettings.ID, "n9"));
+        rejected("node.peer", values("node.peer", "x"));
+        rejected("file.replication.pull.workers", values("file.replication.pull.wokers", "9"));
+        rejected("no setting rafft.server.port", values("rafft.server.port", "9"));
+        rejected("twice", values(NodeSettings.PEERS, "n1=127.0.0.1:1:2,n1=127.0.0.1:3:4"));
+        rejected("node.http", values(NodeSettings.HTTP, "8470"));
+        rejected("node.tls.certificate", values("node.tls.key", "/dev/null"));
     }
 
     @ParameterizedTest
@@ -177,13 +177,13 @@ class NodeSettingsTest {
         "n1=::1:6001:6002, [::1]:6001:6002",
         "n1:h:1:2, is not a member"
     })
-    void aWrongMemberIsRefusedWithItsReason(String member, String reason) {
-        refused(reason, values(NodeSettings.PEERS, member));
+    void aWrongMemberIsRejectedWithItsReason(String member, String reason) {
+        rejected(reason, values(NodeSettings.PEERS, member));
     }
 
     /** Such a member never started, but the others run. */
     @Test
-    void onePortForBothPurposesIsRefusedOnlyOnThatNode() throws Exception {
+    void onePortForBothPurposesIsRejectedOnlyOnThatNode() throws Exception {
         assertThat(NodeSettings.of(DIR, values(NodeSettings.PEERS, "n1=h:1:2,n2=h:3:3"))
                         .peers())
                 .hasSize(2);
@@ -191,11 +191,11 @@ class NodeSettingsTest {
 
     @Test
     void aListThatGoesOnInTheNextLineIsExplained() {
-        refused("only after a backslash", values("n3", "host3.example:6001:6002"));
+        rejected("only after a backslash", values("n3", "host3.example:6001:6002"));
     }
 
     @Test
-    void joinIsUnderstoodOrRefused(@TempDir Path directory) throws Exception {
+    void joinIsUnderstoodOrRejected(@TempDir Path directory) throws Exception {
         assertThat(NodeSettings.of(directory, values(NodeSettings.JOIN, "yes")).joins())
                 .isTrue();
         Map<String, String> unclear = values(NodeSettings.JOIN, "false # a first member");
@@ -289,7 +289,7 @@ class NodeSettingsTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"", "n1", "n1=host", "n1=host:1", "n1=host:x:2", "n1=host:0:2", "n1=host:1:65536", "=host:1:2"})
-    void aMemberThatIsNoneIsRefused(String text) {
+    void aMemberThatIsNoneIsRejected(String text) {
         assertThatThrownBy(() -> PeerText.parse(text))
                 .isInstanceOfSatisfying(
                         CommandFailure.class,
@@ -306,7 +306,7 @@ class NodeSettingsTest {
         assertThat(peer.getDataStreamAddress()).isEqualTo(dataStreamAddress);
     }
 
-    private static void refused(String word, Map<String, String> values) {
+    private static void rejected(String word, Map<String, String> values) {
         assertThatThrownBy(() -> NodeSettings.of(DIR, values))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageContaining(word);

@@ -99,7 +99,7 @@ class SettingTextTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"~ann/files", "$HOME/files", "/data/${USER}", "/data/files # on the large disk"})
-    void aPathThatCanMeanSomethingElseIsRefused(String text) {
+    void aPathThatCanMeanSomethingElseIsRejected(String text) {
         assertThatThrownBy(() -> path(KEY, text))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageStartingWith(KEY + " is '" + text + "': ");

@@ -39,7 +39,7 @@ class ControlSocketTest {
     }
 
     @Test
-    void aDirectoryThatOthersMayWriteToIsRefusedWithTheWayOut() throws Exception {
+    void aDirectoryThatOthersMayWriteToIsRejectedWithTheWayOut() throws Exception {
         Path open = Files.createDirectory(directory.resolve("open"));
         Files.setPosixFilePermissions(open, PosixFilePermissions.fromString("rwxrwxr-x"));
 
@@ -61,7 +61,7 @@ class ControlSocketTest {
     }
 
     @Test
-    void aPathThatIsTooLongForThePlatformIsRefusedWithTheWayOut() {
+    void aPathThatIsTooLongForThePlatformIsRejectedWithTheWayOut() {
         Path tooLong = directory.resolve("x".repeat(ControlSocket.MAX_PATH_BYTES));
 
         assertThatThrownBy(() -> ControlSocket.listen(tooLong))

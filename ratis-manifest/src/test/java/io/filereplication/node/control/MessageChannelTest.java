@@ -76,7 +76,7 @@ class MessageChannelTest {
     }
 
     @Test
-    void aLengthBeyondTheLimitIsRefusedBeforeAnythingIsAllocated() {
+    void aLengthBeyondTheLimitIsRejectedBeforeAnythingIsAllocated() {
         byte[] tooLong = ByteBuffer.allocate(4)
                 .putInt(MessageChannel.MAX_MESSAGE_BYTES + 1)
                 .array();

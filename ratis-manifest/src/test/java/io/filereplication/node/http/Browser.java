@@ -30,7 +30,7 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 
 /** A headless Chromium, driven over its DevTools protocol. Every wait is bounded. */
 final class Browser implements AutoCloseable, WebSocket.Listener {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final Process process;
     /** Copies the output of all of the browser's processes, and so ends with the last of them. */
@@ -39,7 +39,7 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
     private final WebSocket socket;
     private final StringBuilder message = new StringBuilder();
     private final AtomicInteger requests = new AtomicInteger();
-    private final Map<Integer, CompletableFuture<JsonObject>> answers = new ConcurrentHashMap<>();
+    private final Map<Integer, CompletableFuture<JsonObject>> responses = new ConcurrentHashMap<>();
     private final AtomicInteger loaded = new AtomicInteger();
     private final List<String> complaints = new CopyOnWriteArrayList<>();
 
@@ -86,21 +86,21 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
         process = started.get(0);
         log = started.get(1);
         Path port = profile.resolve("DevToolsActivePort");
-        await().atMost(PATIENCE)
+        await().atMost(TIMEOUT)
                 .until(() -> Files.exists(port) && Files.readAllLines(port).size() > 1);
         URI newPage = URI.create("http://127.0.0.1:" + Files.readAllLines(port).get(0) + "/json/new");
         HttpClient client = HttpClient.newHttpClient();
         String opened = client.send(
                         HttpRequest.newBuilder(newPage)
                                 .PUT(HttpRequest.BodyPublishers.noBody())
-                                .timeout(PATIENCE)
+                                .timeout(TIMEOUT)
                                 .build(),
                         HttpResponse.BodyHandlers.ofString())
                 .body();
         JsonObject page = JsonParser.parseString(opened).getAsJsonObject();
         socket = client.newWebSocketBuilder()
                 .buildAsync(URI.create(page.get("webSocketDebuggerUrl").getAsString()), this)
-                .orTimeout(PATIENCE.toSeconds(), TimeUnit.SECONDS)
+                .orTimeout(TIMEOUT.toSeconds(), TimeUnit.SECONDS)
                 .join();
         for (String domain : List.of("Page", "Log", "Runtime")) {
             send(domain + ".enable", Map.of());
@@ -114,7 +114,7 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
             JsonObject received = JsonParser.parseString(message.toString()).getAsJsonObject();
             message.setLength(0);
             if (received.has("id")) {
-                answers.remove(received.get("id").getAsInt()).complete(received);
+                responses.remove(received.get("id").getAsInt()).complete(received);
             } else {
                 switch (received.get("method").getAsString()) {
                     case "Page.loadEventFired" -> loaded.incrementAndGet();
@@ -131,12 +131,12 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
 
     private JsonObject send(String method, Map<String, Object> parameters) {
         int id = requests.incrementAndGet();
-        CompletableFuture<JsonObject> answer = new CompletableFuture<>();
-        answers.put(id, answer);
+        CompletableFuture<JsonObject> response = new CompletableFuture<>();
+        responses.put(id, response);
         socket.sendText(new Gson().toJson(Map.of("id", id, "method", method, "params", parameters)), true)
                 .join();
         JsonObject received =
-                answer.orTimeout(PATIENCE.toSeconds(), TimeUnit.SECONDS).join();
+                response.orTimeout(TIMEOUT.toSeconds(), TimeUnit.SECONDS).join();
         if (!received.has("result")) {
             throw new IllegalStateException(method + ": " + received);
         }
@@ -163,7 +163,7 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
 
     /** Waits until the browser has loaded another page after the first {@code before} ones. */
     void awaitLoad(int before) {
-        await().atMost(PATIENCE).until(() -> loaded.get() > before);
+        await().atMost(TIMEOUT).until(() -> loaded.get() > before);
     }
 
     /** Evaluates JavaScript in the page. */
@@ -190,9 +190,9 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
         List<ProcessHandle> children = process.descendants().toList();
         process.destroyForcibly();
         children.forEach(ProcessHandle::destroyForcibly);
-        if (!log.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)) {
+        if (!log.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             log.destroyForcibly();
-            throw new IllegalStateException("A process of the browser did not end within " + PATIENCE);
+            throw new IllegalStateException("A process of the browser did not end within " + TIMEOUT);
         }
     }
 }

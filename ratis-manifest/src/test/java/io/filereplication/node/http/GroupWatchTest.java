@@ -23,8 +23,8 @@ import org.junit.jupiter.api.Test;
 /** Viewers of the status page share the questions to the members, and two answers make a rate. */
 class GroupWatchTest {
     private final AtomicLong nanos = new AtomicLong();
-    private CompletableFuture<ByteString> answer = new CompletableFuture<>();
-    private int questions;
+    private CompletableFuture<ByteString> reply = new CompletableFuture<>();
+    private int requests;
     private boolean isStarting;
 
     private final GroupWatch watch = new GroupWatch(
@@ -46,9 +46,9 @@ class GroupWatchTest {
                         }
 
                         @Override
-                        public CompletableFuture<ByteString> ask(NodeId member, ByteString question) {
-                            questions++;
-                            return answer;
+                        public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+                            requests++;
+                            return reply;
                         }
                     },
                     Runnable::run),
@@ -76,9 +76,9 @@ class GroupWatchTest {
                 new NodeStatus.ProcessStatus("", Duration.ofSeconds(uptimeSeconds), 0, 0, Map.of(N1, received)));
     }
 
-    private GroupWatch.Look look(NodeStatus said) throws Exception {
-        answer = CompletableFuture.completedFuture(StatusMessages.encode(said));
-        return watch.look().get(30, TimeUnit.SECONDS);
+    private GroupWatch.Sample sample(NodeStatus said) throws Exception {
+        reply = CompletableFuture.completedFuture(StatusMessages.encode(said));
+        return watch.sample().get(30, TimeUnit.SECONDS);
     }
 
     private void pass(long seconds) {
@@ -86,51 +86,51 @@ class GroupWatchTest {
     }
 
     @Test
-    void viewersShareAQuestionWhileItIsOpenAndForASecondAfterwards() {
-        CompletableFuture<GroupWatch.Look> first = watch.look();
+    void viewersShareARequestWhileItIsOpenAndForASecondAfterwards() {
+        CompletableFuture<GroupWatch.Sample> first = watch.sample();
         pass(5);
-        assertThat(watch.look()).isSameAs(first).isNotDone();
+        assertThat(watch.sample()).isSameAs(first).isNotDone();
         pass(-5);
-        answer.complete(StatusMessages.encode(status(N2, 0, 0)));
-        assertThat(watch.look()).isSameAs(first).isCompleted();
-        assertThat(questions).isOne();
+        reply.complete(StatusMessages.encode(status(N2, 0, 0)));
+        assertThat(watch.sample()).isSameAs(first).isCompleted();
+        assertThat(requests).isOne();
 
         pass(2);
-        assertThat(watch.look()).isNotSameAs(first);
-        assertThat(questions).isEqualTo(2);
+        assertThat(watch.sample()).isNotSameAs(first);
+        assertThat(requests).isEqualTo(2);
     }
 
     @Test
-    void theRateComesFromTwoAnswersOfOneProcess() throws Exception {
-        assertThat(look(status(N2, 100, 1_000)).rates()).isNull();
+    void theRateComesFromTwoSamplesOfOneProcess() throws Exception {
+        assertThat(sample(status(N2, 100, 1_000)).rates()).isNull();
         pass(4);
-        assertThat(look(status(N2, 104, 9_000)).rates()).containsEntry(N2, Map.of(N1, 2_000L));
+        assertThat(sample(status(N2, 104, 9_000)).rates()).containsEntry(N2, Map.of(N1, 2_000L));
         pass(4);
-        assertThat(look(status(N2, 1, 10_000)).rates()).as("a new process").isEmpty();
+        assertThat(sample(status(N2, 1, 10_000)).rates()).as("a new process").isEmpty();
         pass(60);
-        assertThat(look(status(N2, 61, 20_000)).rates())
+        assertThat(sample(status(N2, 61, 20_000)).rates())
                 .as("the last answer is too old")
                 .isNull();
     }
 
     @Test
-    void aSilentMemberHasTheTimeOfItsLastAnswer() throws Exception {
-        answer = CompletableFuture.failedFuture(new IllegalStateException("refused"));
+    void aSilentMemberHasTheTimeOfItsLastReply() throws Exception {
+        reply = CompletableFuture.failedFuture(new IllegalStateException("refused"));
 
-        GroupWatch.Look look = watch.look().get(30, TimeUnit.SECONDS);
+        GroupWatch.Sample sample = watch.sample().get(30, TimeUnit.SECONDS);
 
-        assertThat(look.group().silent()).containsEntry(N2, "refused");
-        assertThat(look.sinceAnswer()).containsEntry(N2, Duration.ofSeconds(7));
+        assertThat(sample.group().silent()).containsEntry(N2, "refused");
+        assertThat(sample.sinceAnswer()).containsEntry(N2, Duration.ofSeconds(7));
     }
 
     /** Ratis throws while it creates the log. */
     @Test
-    void aNodeThatHasNoStatusYetIsAskedAgainLater() throws Exception {
+    void aNodeThatHasNoStatusYetIsPolledAgainLater() throws Exception {
         isStarting = true;
-        assertThat(watch.look()).isCompletedExceptionally();
+        assertThat(watch.sample()).isCompletedExceptionally();
         isStarting = false;
         pass(2);
 
-        assertThat(look(status(N2, 0, 0)).group().nodes()).containsKeys(N1, N2);
+        assertThat(sample(status(N2, 0, 0)).group().nodes()).containsKeys(N1, N2);
     }
 }

@@ -38,7 +38,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The HTTP answers of a real node, also while other clients block their connections. */
 class HttpEndpointTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     Path directory;
@@ -92,12 +92,12 @@ class HttpEndpointTest {
     @Test
     void aNodeThatRunsAndHasEverythingIsUpAndReady() throws Exception {
         node.start();
-        assertThat(caughtUp.get(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(caughtUp.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
 
         for (String path : List.of("/health", "/ready")) {
-            HttpResponse<String> answer = get(path);
-            assertThat(answer.statusCode()).isEqualTo(200);
-            assertThat(answer.body()).isEqualTo("{\"ok\":true,\"reasons\":[]}\n");
+            HttpResponse<String> response = get(path);
+            assertThat(response.statusCode()).isEqualTo(200);
+            assertThat(response.body()).isEqualTo("{\"ok\":true,\"reasons\":[]}\n");
         }
     }
 
@@ -105,7 +105,7 @@ class HttpEndpointTest {
     @Test
     void aNodeWhoseLogCouldNotBeWrittenIsDown() throws Exception {
         node.start();
-        assertThat(caughtUp.get(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(caughtUp.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
 
         node.server()
                 .getDivision(node.group().id())
@@ -122,7 +122,7 @@ class HttpEndpointTest {
     @Test
     void aNodeWhoseServerClosedItselfIsDown() throws Exception {
         node.start();
-        assertThat(caughtUp.get(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(caughtUp.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
 
         node.server().close();
 
@@ -133,7 +133,7 @@ class HttpEndpointTest {
     @Test
     void aNodeWhoseGroupClosedItselfIsDown() throws Exception {
         node.start();
-        assertThat(caughtUp.get(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(caughtUp.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
 
         node.server().getDivision(node.group().id()).close();
 
@@ -142,12 +142,12 @@ class HttpEndpointTest {
 
     private void assertIsDown(String reason) throws Exception {
         for (String path : List.of("/health", "/ready")) {
-            HttpResponse<String> answer = get(path);
-            assertThat(answer.statusCode()).isEqualTo(503);
-            assertThat(answer.body()).contains(reason);
+            HttpResponse<String> response = get(path);
+            assertThat(response.statusCode()).isEqualTo(503);
+            assertThat(response.body()).contains(reason);
         }
         assertThat(node.group().members().here().problems()).anyMatch(problem -> problem.startsWith(reason));
-        await().atMost(PATIENCE).until(() -> !node.group().fullyCaughtUp());
+        await().atMost(TIMEOUT).until(() -> !node.group().fullyCaughtUp());
     }
 
     @Test
@@ -168,12 +168,12 @@ class HttpEndpointTest {
 
         // A reading may be half a second old, so the first answers may not show the put.
         AtomicReference<Map<String, PrometheusParser.Family>> latest = new AtomicReference<>(Map.of());
-        await().atMost(PATIENCE).untilAsserted(() -> {
-            HttpResponse<String> answer = get("/metrics");
-            assertThat(answer.statusCode()).isEqualTo(200);
-            assertThat(answer.headers().firstValue("Content-Type"))
+        await().atMost(TIMEOUT).untilAsserted(() -> {
+            HttpResponse<String> response = get("/metrics");
+            assertThat(response.statusCode()).isEqualTo(200);
+            assertThat(response.headers().firstValue("Content-Type"))
                     .hasValue("text/plain; version=0.0.4; charset=utf-8");
-            latest.set(PrometheusParser.parse(answer.body()));
+            latest.set(PrometheusParser.parse(response.body()));
             assertThat(latest.get()
                             .get("file_replication_manifest_bytes")
                             .samples()
@@ -192,7 +192,7 @@ class HttpEndpointTest {
     void theStatusPageIsForPeople() throws Exception {
         assertThat(get("/").body()).contains("ready    no: The Raft server has not been started");
         node.start();
-        assertThat(caughtUp.get(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(caughtUp.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         node.files()
                 .put(FilePath.of("a/b"), Files.write(directory.resolve("source"), new byte[1_234]), Attributes.NONE);
 
@@ -229,13 +229,13 @@ class HttpEndpointTest {
                 .method("HEAD", HttpRequest.BodyPublishers.noBody())
                 .build();
 
-        HttpResponse<String> refused = client.send(post, HttpResponse.BodyHandlers.ofString());
-        HttpResponse<String> looked = client.send(head, HttpResponse.BodyHandlers.ofString());
+        HttpResponse<String> rejected = client.send(post, HttpResponse.BodyHandlers.ofString());
+        HttpResponse<String> seen = client.send(head, HttpResponse.BodyHandlers.ofString());
 
-        assertThat(refused.statusCode()).isEqualTo(405);
-        assertThat(refused.headers().firstValue("Allow")).hasValue("GET, HEAD");
-        assertThat(looked.statusCode()).isEqualTo(200);
-        assertThat(looked.body()).isEmpty();
+        assertThat(rejected.statusCode()).isEqualTo(405);
+        assertThat(rejected.headers().firstValue("Allow")).hasValue("GET, HEAD");
+        assertThat(seen.statusCode()).isEqualTo(200);
+        assertThat(seen.body()).isEmpty();
     }
 
     @Test
@@ -246,7 +246,7 @@ class HttpEndpointTest {
     }
 
     @Test
-    void requestsThatNeverEndDoNotKeepOthersFromTheirAnswer() throws Exception {
+    void requestsThatNeverEndDoNotKeepOthersFromTheirReply() throws Exception {
         List<Socket> stuck = new ArrayList<>();
         try {
             for (int i = 0; i < 40; i++) {
@@ -257,7 +257,7 @@ class HttpEndpointTest {
                 socket.getOutputStream().flush();
             }
 
-            assertThat(answerInTheEnd()).isEqualTo(503);
+            assertThat(awaitResponse()).isEqualTo(503);
         } finally {
             for (Socket socket : stuck) {
                 socket.close();
@@ -266,14 +266,14 @@ class HttpEndpointTest {
     }
 
     /** Repeats the request, because the endpoint closes new connections while too many others wait. */
-    private int answerInTheEnd() throws InterruptedException {
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
+    private int awaitResponse() throws InterruptedException {
+        long deadline = System.nanoTime() + TIMEOUT.toNanos();
         while (true) {
             try {
                 return get("/health").statusCode();
             } catch (IOException e) {
                 if (System.nanoTime() > deadline) {
-                    throw new AssertionError("No answer within " + PATIENCE, e);
+                    throw new AssertionError("No answer within " + TIMEOUT, e);
                 }
             }
         }
@@ -320,7 +320,7 @@ class HttpEndpointTest {
     private HttpRequest.Builder request(String path) {
         return HttpRequest.newBuilder(
                         URI.create("http://127.0.0.1:" + endpoint.address().getPort() + path))
-                .timeout(PATIENCE);
+                .timeout(TIMEOUT);
     }
 
     private HttpResponse<String> get(String path) throws IOException, InterruptedException {

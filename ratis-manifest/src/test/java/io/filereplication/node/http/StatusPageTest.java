@@ -51,21 +51,21 @@ class StatusPageTest {
     }
 
     /** The page of n1. Members without a status do not answer. */
-    static StatusPage page(Set<NodeId> strangers, NodeStatus... answers) {
+    static StatusPage page(Set<NodeId> strangers, NodeStatus... replies) {
         Map<NodeId, MemberAnswer<NodeStatus>> all = new LinkedHashMap<>();
         for (NodeId id : List.of(N1, N2, N3)) {
             all.put(id, new MemberAnswer.Silent<>("connection refused"));
         }
-        for (NodeStatus answer : answers) {
-            all.put(answer.id(), new MemberAnswer.Answered<>(answer));
+        for (NodeStatus reply : replies) {
+            all.put(reply.id(), new MemberAnswer.Answered<>(reply));
         }
-        GroupWatch.Look look = new GroupWatch.Look(
+        GroupWatch.Sample sample = new GroupWatch.Sample(
                 0,
                 new GroupOverview(all, strangers, -1),
                 Map.of(N3, Duration.ofSeconds(250)),
                 Map.of(N2, Map.of(N1, 5L << 20)));
         return new StatusPage(
-                "n1@group-0123456789AB", node(N1, List.of(), List.of()), List.of(), look, Instant.EPOCH, RUNBOOK);
+                "n1@group-0123456789AB", node(N1, List.of(), List.of()), List.of(), sample, Instant.EPOCH, RUNBOOK);
     }
 
     private static NodeStatus well(NodeId id) {

@@ -6,7 +6,7 @@ package io.filereplication.status;
  * @param state a phrase for operators, such as {@code waiting for the leader}; empty if the member cannot add nodes
  * @param isWorking true while the member handles the request. If false, send the request again, to any member
  */
-public record JoinAnswer(String state, boolean isWorking) {
+public record JoinReply(String state, boolean isWorking) {
     /** The reply of a build that does not handle join requests. */
-    public static final JoinAnswer NONE = new JoinAnswer("", false);
+    public static final JoinReply NONE = new JoinReply("", false);
 }
