@@ -131,7 +131,7 @@ public final class FileReplicationNode implements AutoCloseable {
             server.getServerRpc().addRaftPeers(addresses);
             startServer();
             plugin.start(server);
-            replicated.parts().beginJoining();
+            replicated.parts().raft().beginJoining();
             life = Life.STARTED;
             LOG.info(
                     "{}: replicates files; listens at {} for Raft and at {} for files",
@@ -176,7 +176,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        Standing standing = replicated.parts().participation().standing();
+        Standing standing = replicated.parts().raft().participation().standing();
         return standing.isRefused()
                 ? Optional.of(new Refusal(standing.reason(), standing.is(Standing.Kind.ABSENT)))
                 : Optional.empty();
@@ -209,7 +209,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** The metrics in Prometheus's text format 0.0.4. They are also in Ratis's registries. Never blocks. */
     public String prometheusMetrics() {
-        return PrometheusText.of(List.of(replicated.parts().metrics()));
+        return PrometheusText.of(List.of(replicated.parts().status().metrics()));
     }
 
     /**

@@ -69,15 +69,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final SharedParts shared;
     private final Parameters parameters;
     private final @Nullable SnapshotShipping shipping;
-    private final InstallSettingMismatch mismatch;
 
     private FileReplicationPlugin(
-            GroupTable groups,
-            SharedParts shared,
-            Parameters parameters,
-            @Nullable SnapshotShipping shipping,
-            InstallSettingMismatch mismatch) {
-        this.mismatch = mismatch;
+            GroupTable groups, SharedParts shared, Parameters parameters, @Nullable SnapshotShipping shipping) {
         this.groups = groups;
         this.shared = shared;
         this.parameters = parameters;
@@ -99,9 +93,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
     public StateMachine.Registry registry(StateMachine.Registry others) {
         return group -> {
             GroupParts parts = groups.find(group);
-            if (parts != null) {
-                parts.alsoReport(() -> mismatch.problem(group));
-            }
             StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
             return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
         };
@@ -126,15 +117,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     private StateMachine shipped(RaftGroupId group, StateMachine own, @Nullable GroupParts parts) {
-        if (shipping == null) {
-            return own;
-        }
-        StateMachine shipped = shipping.ship(group, own, parts);
-        SnapshotShipping.State state = shipping.state(group);
-        if (parts != null && state != null) {
-            parts.shipsSnapshots(state);
-        }
-        return shipped;
+        return shipping == null ? own : shipping.ship(group, own, parts);
     }
 
     /**
@@ -149,7 +132,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** The server initializes its state machines before it accepts requests of other members. */
     private StateMachine known(StateMachine machine) {
         if (machine instanceof BaseStateMachine initialized) {
-            var unused = initialized.getServer().thenAccept(groups::serverKnown);
+            var unused = initialized.getServer().thenAccept(groups.server()::onInitialized);
         }
         return machine;
     }
@@ -219,11 +202,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
 
     /** Returns everything about one group. Throws {@link IllegalArgumentException} if this plugin does not have the group. */
     public ReplicatedGroup group(RaftGroupId group) {
-        GroupParts parts = groups.find(group);
-        if (parts == null) {
+        ReplicatedGroup handle = groups.handle(group);
+        if (handle == null) {
             throw new IllegalArgumentException("Group " + group + " was not added to the plugin");
         }
-        return parts.handle();
+        return handle;
     }
 
     /** The resources that serving uses now, over all groups. */
@@ -416,15 +399,17 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn),
                     shared.capacity(),
                     shared.answering());
-            GroupTable opened = new GroupTable(shared, serving);
+            LocalServer server = new LocalServer();
             SnapshotShipping shipping =
-                    shipsSnapshots ? new SnapshotShipping(shared, same, serving, opened::serverKnown) : null;
+                    shipsSnapshots ? new SnapshotShipping(shared, same, serving, server::onInitialized) : null;
             InstallSettingMismatch mismatch = new InstallSettingMismatch(
                     RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(ofServer),
-                    opened::server,
+                    server::get,
                     SnapshotShipping.replyPause(ofServer),
                     System::nanoTime,
                     NodeLog.of(self, null, System::nanoTime));
+            GroupTable opened = new GroupTable(
+                    new GroupParts.Host(shared, server, serving, new SnapshotReport(shipping, mismatch)));
             boolean whole = false;
             try {
                 for (GroupSettings settings : groups) {
@@ -437,7 +422,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
                                 interceptors(opened, shipping, mismatch)));
                 whole = true;
-                return new FileReplicationPlugin(opened, shared, installedIn, shipping, mismatch);
+                return new FileReplicationPlugin(opened, shared, installedIn, shipping);
             } finally {
                 if (!whole) {
                     opened.close();
@@ -449,9 +434,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
         private static List<ServerInterceptor> interceptors(
                 GroupTable groups, @Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
-            interceptors.add(new AppendEntriesFix(groups::server));
-            interceptors.add(new LeavingLeaderFix(groups::server));
-            interceptors.add(new InstalledSnapshotFix(groups::server));
+            interceptors.add(new AppendEntriesFix(groups.server()::get));
+            interceptors.add(new LeavingLeaderFix(groups.server()::get));
+            interceptors.add(new InstalledSnapshotFix(groups.server()::get));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
             }

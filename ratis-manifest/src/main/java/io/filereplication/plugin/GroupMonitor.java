@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.log.NodeLog;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.MembershipReport;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.LocalStatus;
@@ -32,21 +33,14 @@ final class GroupMonitor {
     /** Only {@link #pollRaft} uses this field. */
     private volatile List<String> logged = List.of();
 
-    GroupMonitor(
-            BooleanSupplier followsLog,
-            Puller puller,
-            MembershipReport report,
-            LocalStatus status,
-            Path storageRoot,
-            Scheduler time,
-            NodeLog log) {
-        this.followsLog = followsLog;
+    GroupMonitor(GroupContext context, Manifest manifest, GroupRaft raft, Puller puller, LocalStatus status) {
+        this.followsLog = () -> raft.health().problem().isEmpty() && manifest.stopped() == null;
         this.puller = puller;
-        this.report = report;
+        this.report = raft.report();
         this.status = status;
-        this.storageRoot = storageRoot;
-        this.time = time;
-        this.log = log;
+        this.storageRoot = context.settings().storageRoot();
+        this.time = context.scheduler();
+        this.log = context.log();
     }
 
     /** Call this once. Never blocks. */

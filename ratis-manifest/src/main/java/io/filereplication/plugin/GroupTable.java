@@ -4,7 +4,6 @@ import io.filereplication.StorageException;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.metrics.GroupMetrics;
-import io.filereplication.stream.DataStreamServing;
 import io.filereplication.workaround.LeftOverGroup;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -34,7 +33,8 @@ final class GroupTable {
     private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
 
     private final SharedParts shared;
-    private final DataStreamServing serving;
+    private final LocalServer server;
+    private final GroupParts.Host host;
 
     /** The reserved ids with their storage roots. */
     private final Map<RaftGroupId, Path> taken = new HashMap<>();
@@ -42,21 +42,18 @@ final class GroupTable {
     /** Groups that had a Raft directory when they were added. They must start again, also with settings that new groups are refused. */
     private final Set<RaftGroupId> older = new HashSet<>();
 
-    private final Map<RaftGroupId, GroupParts> open = new HashMap<>();
+    private final Map<RaftGroupId, ReplicatedGroup> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
     /** The server outlives the plugin, at least for a moment, and must go on refusing the messages that it refused before. */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
-    private @Nullable Running running;
-    private @Nullable RaftServer known;
     private boolean closed;
 
-    GroupTable(SharedParts shared, DataStreamServing serving) {
-        this.shared = shared;
-        this.serving = serving;
+    GroupTable(GroupParts.Host host) {
+        this.host = host;
+        this.shared = host.node();
+        this.server = host.server();
     }
-
-    private record Running(RaftServer server, boolean isExposed) {}
 
     /**
      * Opens the storage of a new group. Waits if a group with the same id is being closed.
@@ -74,7 +71,7 @@ final class GroupTable {
         take(id, root, hasRaftDirectory(id));
         GroupParts opened = null;
         try {
-            opened = GroupParts.open(shared, settings, enrollment, serving, this::server, () -> {
+            opened = GroupParts.open(host, settings, enrollment, () -> {
                 var unused = closeLater(id);
             });
         } finally {
@@ -82,19 +79,19 @@ final class GroupTable {
                 free(id);
             }
         }
-        Running now;
+        boolean isStarted;
         boolean tooLate;
         synchronized (this) {
-            open.put(id, opened);
-            now = running;
+            open.put(id, new ReplicatedGroup(opened));
+            isStarted = server.started() != null;
             tooLate = closed;
         }
         if (tooLate) {
             remove(id);
             throw new IllegalStateException("The plugin is closed");
         }
-        if (now != null) {
-            opened.serverStarted(now.server(), now.isExposed());
+        if (isStarted) {
+            opened.lifecycle().start();
         }
     }
 
@@ -141,18 +138,26 @@ final class GroupTable {
         taken.remove(id);
     }
 
-    synchronized @Nullable GroupParts find(RaftGroupId id) {
+    synchronized @Nullable ReplicatedGroup handle(RaftGroupId id) {
         return open.get(id);
     }
 
+    @Nullable
+    GroupParts find(RaftGroupId id) {
+        ReplicatedGroup group = handle(id);
+        return group == null ? null : group.parts();
+    }
+
     synchronized List<GroupMetrics> metrics() {
-        return open.values().stream().map(GroupParts::metrics).toList();
+        return open.values().stream()
+                .map(group -> group.parts().status().metrics())
+                .toList();
     }
 
     /** Decides about the group's Raft RPCs; null for another group. */
     synchronized @Nullable Participation participation(RaftGroupId id) {
         GroupParts group = find(id);
-        return group == null ? outliving.get(id) : group.participation();
+        return group == null ? outliving.get(id) : group.raft().participation();
     }
 
     /**
@@ -161,11 +166,15 @@ final class GroupTable {
      * @throws IllegalArgumentException if somebody wants the server to serve the group
      */
     StateMachine leftOver(RaftGroupId id) {
-        boolean isFound = server() == null && hasRaftDirectory(id);
+        boolean isFound = server.get() == null && hasRaftDirectory(id);
         if (!isFound) {
             throw new IllegalArgumentException("No files are replicated in group " + id + ": add it to the plugin");
         }
         return LeftOverGroup.stateMachine();
+    }
+
+    LocalServer server() {
+        return server;
     }
 
     /**
@@ -197,34 +206,19 @@ final class GroupTable {
      * @return false if the groups already knew the server
      * @throws IllegalStateException after {@link #close()}, or if another server was started before
      */
-    boolean serverStarted(RaftServer server, boolean isExposed) {
-        List<GroupParts> all;
+    boolean serverStarted(RaftServer started, boolean isExposed) {
+        List<ReplicatedGroup> all;
         synchronized (this) {
             if (closed) {
                 throw new IllegalStateException("The plugin is closed and cannot be started again: build another one");
             }
-            if (running != null) {
-                if (running.server() != server) {
-                    throw new IllegalStateException("The plugin was started with server "
-                            + running.server().getId() + " already: build another plugin for another server");
-                }
+            if (!server.onStarted(started, isExposed)) {
                 return false;
             }
-            running = new Running(server, isExposed);
             all = List.copyOf(open.values());
         }
-        all.forEach(group -> group.serverStarted(server, isExposed));
+        all.forEach(group -> group.parts().lifecycle().start());
         return true;
-    }
-
-    /** Notes the server that has initialized a state machine. This comes before {@link #serverStarted}. */
-    synchronized void serverKnown(RaftServer server) {
-        known = server;
-    }
-
-    /** The server; null until it has initialized a state machine, or was named to {@link #serverStarted}. */
-    synchronized @Nullable RaftServer server() {
-        return running == null ? known : running.server();
     }
 
     /** Closes the group, if it exists, and waits until its storage is closed. */
@@ -237,14 +231,15 @@ final class GroupTable {
         GroupParts group;
         CompletableFuture<Void> done;
         synchronized (this) {
-            group = open.remove(id);
+            group = find(id);
             if (group == null) {
                 return closing.getOrDefault(id, CompletableFuture.completedFuture(null));
             }
+            open.remove(id);
             done = new CompletableFuture<>();
             closing.put(id, done);
         }
-        group.stopServing();
+        group.lifecycle().stopServing();
         Thread closer = new Thread(() -> close(id, group, done), shared.self() + "-" + id + "-close");
         closer.setDaemon(true);
         closer.start();
@@ -269,7 +264,7 @@ final class GroupTable {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
-            open.forEach((id, group) -> outliving.put(id, group.participation()));
+            open.forEach((id, group) -> outliving.put(id, group.parts().raft().participation()));
             outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());

@@ -6,6 +6,7 @@ import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullNumber;
@@ -65,7 +66,11 @@ final class RatisGroup implements MemberChange.Group {
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
     private final RaftGroupId id;
-    private final GroupParts here;
+    private final GroupContext context;
+    private final Manifest manifest;
+    private final GroupRaft raft;
+    private final GroupFiles files;
+    private final GroupStatus status;
     private final RaftProperties properties;
     private final Parameters parameters;
     private final NodeId self;
@@ -73,23 +78,28 @@ final class RatisGroup implements MemberChange.Group {
     /** Made for the first request, and reused for the next ones, because it learns who leads. */
     private @Nullable RaftClient client;
 
-    RatisGroup(RaftGroupId id, GroupParts here, RaftProperties properties, Parameters parameters) {
-        this.id = id;
-        this.here = here;
-        this.self = here.members().here().id();
-        this.properties = new RaftProperties(properties);
-        this.parameters = parameters;
+    RatisGroup(GroupContext context, Manifest manifest, GroupRaft raft, GroupFiles files, GroupStatus status) {
+        this.context = context;
+        this.manifest = manifest;
+        this.raft = raft;
+        this.files = files;
+        this.status = status;
+        this.id = context.settings().group();
+        this.self = context.self();
+        this.properties = new RaftProperties(context.node().properties());
+        this.parameters = context.node().parameters();
         RaftClientConfigKeys.Rpc.setRequestTimeout(this.properties, ANSWER_LIMIT);
     }
 
     @Override
     public Members members() {
-        return new Members(here.peers(RaftPeerRole.FOLLOWER), here.peers(RaftPeerRole.LISTENER));
+        return new Members(
+                raft.members().peers(RaftPeerRole.FOLLOWER), raft.members().peers(RaftPeerRole.LISTENER));
     }
 
     @Override
     public boolean hasLeader() {
-        return here.members().here().leader() != null;
+        return status.members().here().leader() != null;
     }
 
     @Override
@@ -150,30 +160,30 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public long endRound() throws IOException, InterruptedException {
-        return here.files().endRound();
+        return files.replication().endRound();
     }
 
     @Override
     public long writeEntry() throws IOException, InterruptedException {
         try {
-            here.files().awaitCurrent().get();
+            files.replication().awaitCurrent().get();
         } catch (ExecutionException e) {
             throw new IOException("No log entry could be written: " + Reasons.of(e), e);
         }
-        return here.manifest().appliedIndex();
+        return manifest.appliedIndex();
     }
 
     @Override
     public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
         Map<NodeId, Long> confirmed = confirmedToLeader();
-        NodeStatus own = here.members().here();
+        NodeStatus own = status.members().here();
         return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
     }
 
     /** Returns the commit index that each member has reported to the leader. The leader passes them on with its heartbeats. */
     private Map<NodeId, Long> confirmedToLeader() {
         Map<NodeId, Long> confirmed = new TreeMap<>();
-        RaftServer.Division division = here.division();
+        RaftServer.Division division = context.division();
         if (division != null) {
             division.getCommitInfos()
                     .forEach(info ->
@@ -215,8 +225,8 @@ final class RatisGroup implements MemberChange.Group {
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            here.members().nodes(MEMBER_TIMEOUT).get().forEach((member, answer) -> {
-                if (here.histories().isOther(member)) {
+            status.members().nodes(MEMBER_TIMEOUT).get().forEach((member, answer) -> {
+                if (raft.histories().isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
                 } else if (answer instanceof MemberAnswer.Silent<NodeStatus> silent) {
                     objections.put(member, "it does not answer (" + silent.reason() + ")");
@@ -233,8 +243,8 @@ final class RatisGroup implements MemberChange.Group {
     /** Leaves out the files that no member has, because no change can harm them. */
     @Override
     public List<FilePath> paths(long index, @Nullable FilePath after) {
-        Set<FileVersion> lost = new HashSet<>(here.puller().unavailable(Integer.MAX_VALUE));
-        List<FileEntry> page = here.manifest().page(after, Exclusions.MAX_PATHS);
+        Set<FileVersion> lost = new HashSet<>(files.puller().unavailable(Integer.MAX_VALUE));
+        List<FileEntry> page = manifest.page(after, Exclusions.MAX_PATHS);
         while (!page.isEmpty()) {
             List<FilePath> paths = page.stream()
                     .filter(entry -> entry.contentLsn().index() <= index && !lost.contains(entry.version()))
@@ -243,7 +253,7 @@ final class RatisGroup implements MemberChange.Group {
             if (!paths.isEmpty()) {
                 return paths;
             }
-            page = here.manifest().page(page.get(page.size() - 1).path(), Exclusions.MAX_PATHS);
+            page = manifest.page(page.get(page.size() - 1).path(), Exclusions.MAX_PATHS);
         }
         return List.of();
     }
@@ -260,8 +270,9 @@ final class RatisGroup implements MemberChange.Group {
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
         return member.equals(self)
-                ? CompletableFuture.completedFuture(here.answer(request).orElseThrow())
-                : here.histories().transport(List::of).send(member, request);
+                ? CompletableFuture.completedFuture(
+                        status.respond(request, null).orElseThrow())
+                : raft.histories().transport(List::of).send(member, request);
     }
 
     @Override
@@ -280,8 +291,8 @@ final class RatisGroup implements MemberChange.Group {
         } catch (IOException e) {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
-            var unused = here.files().awaitCurrent();
-            NodeId leader = here.members().here().leader();
+            var unused = files.replication().awaitCurrent();
+            NodeId leader = status.members().here().leader();
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members = Stream.concat(present.voters().stream(), present.listeners().stream())
                         .map(RaftPeer::getId)
@@ -320,7 +331,7 @@ final class RatisGroup implements MemberChange.Group {
                 last.close();
             }
         } catch (IOException e) {
-            LOG.warn("{}: the Raft client {} did not close cleanly", here, last.getId(), e);
+            LOG.warn("{}: the Raft client {} did not close cleanly", context.log(), last.getId(), e);
         }
     }
 }

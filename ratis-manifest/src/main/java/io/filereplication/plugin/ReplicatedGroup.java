@@ -47,10 +47,10 @@ public final class ReplicatedGroup {
     private final GroupParts parts;
     private final Scheduler time;
 
-    ReplicatedGroup(RaftGroupId id, GroupParts parts, Scheduler time) {
-        this.id = id;
+    ReplicatedGroup(GroupParts parts) {
+        this.id = parts.context().settings().group();
         this.parts = parts;
-        this.time = time;
+        this.time = parts.context().scheduler();
     }
 
     public RaftGroupId id() {
@@ -59,7 +59,7 @@ public final class ReplicatedGroup {
 
     /** The group's files, as seen from this node. */
     public FileReplication files() {
-        return parts.files();
+        return parts.files().replication();
     }
 
     /** This node's manifest. {@link Manifest#addListener} reports its changes. */
@@ -73,7 +73,7 @@ public final class ReplicatedGroup {
      * itself. Never blocks.
      */
     public Optional<ByteString> answer(ByteString question) {
-        return parts.answer(question);
+        return parts.respond(question);
     }
 
     /**
@@ -81,11 +81,7 @@ public final class ReplicatedGroup {
      * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        parts.raft().logFailed(cause);
-    }
-
-    Scheduler time() {
-        return time;
+        parts.raft().health().logFailed(cause);
     }
 
     GroupParts parts() {
@@ -98,22 +94,22 @@ public final class ReplicatedGroup {
      * no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
-        return parts.puller().fullyCaughtUp();
+        return parts.files().puller().fullyCaughtUp();
     }
 
     /** Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes no lock. */
     public boolean catchUpCompleted() {
-        return parts.puller().catchUpCompleted();
+        return parts.files().puller().catchUpCompleted();
     }
 
     /** The log index up to which this node has every wanted file of the manifest; -1 if that is not known. Takes no lock. */
     public long caughtUpIndex() {
-        return parts.puller().caughtUpIndex();
+        return parts.files().puller().caughtUpIndex();
     }
 
     /** Up to {@code limit} files that no member has, as every member has answered. */
     public List<FileVersion> unavailable(int limit) {
-        return parts.puller().unavailable(limit);
+        return parts.files().puller().unavailable(limit);
     }
 
     /**
@@ -121,7 +117,7 @@ public final class ReplicatedGroup {
      * after you have freed disk space. Never blocks.
      */
     public void runCatchUp() {
-        parts.puller().runCatchUp();
+        parts.files().puller().runCatchUp();
     }
 
     /**
@@ -129,32 +125,32 @@ public final class ReplicatedGroup {
      * removed. Never blocks.
      */
     public void pausePulling() {
-        parts.puller().pause();
+        parts.files().puller().pause();
     }
 
     /** Ends {@link #pausePulling}, also after {@link #drain}. Never blocks. */
     public void resumePulling() {
-        parts.puller().resume();
+        parts.files().puller().resume();
     }
 
     /** Tells peers that this node is busy until {@link #resumeServing} or a restart. Running transfers continue. Never blocks. */
     public void pauseServing() {
-        parts.fileServer().pause();
+        parts.files().fileServer().pause();
     }
 
     /** Ends {@link #pauseServing}, also after {@link #drain}. Never blocks. */
     public void resumeServing() {
-        parts.fileServer().resume();
+        parts.files().fileServer().resume();
     }
 
     /** The current numbers of pulling: missing files, running pulls, failures. */
     public PullerStats pullStats() {
-        return parts.puller().stats();
+        return parts.files().puller().stats();
     }
 
     /** The current numbers of this node's answers to its peers. */
     public ServeStats serveStats() {
-        return parts.fileServer().stats();
+        return parts.files().fileServer().stats();
     }
 
     /**
@@ -175,7 +171,7 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public Puller puller() {
-        return parts.puller();
+        return parts.files().puller();
     }
 
     /**
@@ -185,7 +181,7 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public FileServer fileServer() {
-        return parts.fileServer();
+        return parts.files().fileServer();
     }
 
     /**
@@ -196,22 +192,22 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public GroupMetrics metrics() {
-        return parts.metrics();
+        return parts.status().metrics();
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */
     public Members members() {
-        return parts.members();
+        return parts.status().members();
     }
 
     /** Returns true if the member's log belongs to another history of this group, so that its log indexes mean nothing here. */
     public boolean hasOtherHistory(NodeId member) {
-        return parts.histories().isOther(member);
+        return parts.raft().histories().isOther(member);
     }
 
     /** How long ago the member last answered a question of this process, to within ten seconds. Empty if it never did. */
     public Optional<Duration> sinceAnswer(NodeId member) {
-        return parts.histories().sinceResponse(member);
+        return parts.raft().histories().sinceResponse(member);
     }
 
     /**
@@ -219,12 +215,12 @@ public final class ReplicatedGroup {
      * while this node does not serve the group.
      */
     public List<RaftPeer> peers(RaftPeerRole role) {
-        return parts.peers(role);
+        return parts.raft().members().peers(role);
     }
 
     /** Begins a change that adds or removes a member and keeps every file safe. */
     public MemberChange changeMembers() {
-        return new MemberChange(parts.raftGroup(), time);
+        return parts.changeMembers();
     }
 
     /**
@@ -235,7 +231,7 @@ public final class ReplicatedGroup {
      * @return a log index that this node has applied and that includes the end of the round
      */
     public long endRound() throws IOException, InterruptedException {
-        return parts.files().endRound();
+        return parts.files().replication().endRound();
     }
 
     /**
@@ -247,37 +243,37 @@ public final class ReplicatedGroup {
      * @throws IOException if a member does not understand the format, or the log does not accept the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
-        return parts.enableNewestFormat();
+        return parts.upgrade().enableNow();
     }
 
     /** See {@link LocalFileReplication#surplus}. */
     public Surplus surplus() throws StorageException {
-        return parts.files().surplus();
+        return parts.files().replication().surplus();
     }
 
     /** See {@link LocalFileReplication#acceptManifestAsync}. */
     public CompletableFuture<Void> acceptManifestAsync() {
-        return parts.files().acceptManifestAsync();
+        return parts.files().replication().acceptManifestAsync();
     }
 
     /** See {@link LocalFileReplication#published}. */
     public List<FileEntry> published(String prefix, @Nullable Path directory) throws StorageException {
-        return parts.files().published(prefix, directory);
+        return parts.files().replication().published(prefix, directory);
     }
 
     /** See {@link LocalFileReplication#open(FileEntry)}. */
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
-        return parts.files().open(entry);
+        return parts.files().replication().open(entry);
     }
 
     /** See {@link LocalFileReplication#unregistrable}. */
     public void unregistrable(String prefix, Consumer<Unregistrable> each) throws StorageException {
-        parts.files().unregistrable(prefix, each);
+        parts.files().replication().unregistrable(prefix, each);
     }
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Empty if Ratis works. */
     public Optional<RaftHealth.Problem> raftProblem() {
-        return parts.raft().problem();
+        return parts.raft().health().problem();
     }
 
     /**
@@ -290,8 +286,8 @@ public final class ReplicatedGroup {
     public boolean drain(Duration timeout) throws InterruptedException {
         Deadline deadline = new Deadline(time, timeout);
         pauseServing();
-        boolean quiet = await(() -> parts.files().underWay() == 0, deadline);
-        quiet &= parts.puller().drain(deadline.left());
+        boolean quiet = await(() -> parts.files().replication().underWay() == 0, deadline);
+        quiet &= parts.files().puller().drain(deadline.left());
         return await(() -> serveStats().transfers() == 0, deadline) && quiet;
     }
 

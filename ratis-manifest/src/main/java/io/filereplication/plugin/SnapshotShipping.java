@@ -185,12 +185,17 @@ final class SnapshotShipping {
                 Scheduler scheduler = closer.add(threads.newScheduler(name, MAX_WORKERS));
                 NodeLog log = NodeLog.of(self, id, scheduler);
                 SnapshotMembers members = new SnapshotMembers(
-                        self, group, server, replicated == null ? List.of() : replicated.addresses());
+                        self,
+                        group,
+                        server,
+                        replicated == null
+                                ? List.of()
+                                : List.copyOf(replicated.context().settings().addresses()));
                 Histories histories = replicated == null
                         ? Histories.NONE
                         : new ManifestHistories(
                                 self,
-                                replicated.handle().manifest(),
+                                replicated.manifest(),
                                 closer.add(new GroupClient(
                                         self,
                                         group,

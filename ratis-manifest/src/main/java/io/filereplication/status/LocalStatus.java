@@ -43,11 +43,11 @@ public final class LocalStatus {
     private final Puller puller;
     private final boolean hasFilter;
     private final LocalFiles files;
+    private final Supplier<List<String>> otherProblems;
     private final Ticker time;
     private final long begunNanos;
     private volatile Space space = new Space(0, 0);
     private volatile boolean replaced;
-    private volatile Supplier<List<String>> more = List::of;
 
     private record Space(long freeBytes, long totalBytes) {}
 
@@ -61,6 +61,7 @@ public final class LocalStatus {
             Puller puller,
             boolean hasFilter,
             LocalFiles files,
+            Supplier<List<String>> otherProblems,
             Ticker time) {
         this.self = self;
         this.group = group;
@@ -70,6 +71,7 @@ public final class LocalStatus {
         this.puller = puller;
         this.hasFilter = hasFilter;
         this.files = files;
+        this.otherProblems = otherProblems;
         this.time = time;
         this.begunNanos = time.nanoTime();
     }
@@ -82,11 +84,6 @@ public final class LocalStatus {
     /** Call this when a newer process of this node has taken over. */
     public void replaced() {
         replaced = true;
-    }
-
-    /** Adds the problems of another component to the status, one sentence each. */
-    public void alsoReport(Supplier<List<String>> problems) {
-        more = problems;
     }
 
     /**
@@ -217,7 +214,7 @@ public final class LocalStatus {
             problems.add(
                     "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
         }
-        problems.addAll(more.get());
+        problems.addAll(otherProblems.get());
         puller.problem().ifPresent(problems::add);
         if (stats.get(PullNumber.WITHOUT_ROOM) > 0) {
             problems.add(stats.get(PullNumber.WITHOUT_ROOM)

@@ -245,7 +245,7 @@ class BootstrapNodeTest {
                 .build();
         try (FileReplicationNode third = start(3, List.of(peers.get(0), peers.get(1), unreachable), LIMIT)) {
             await().atMost(LIMIT)
-                    .until(() -> third.group().parts().participation().mayServe());
+                    .until(() -> third.group().parts().raft().participation().mayServe());
             put(first, "oldest");
         }
         assertThat(first.group().manifest().session(NodeId.of("n3"))).isNull();

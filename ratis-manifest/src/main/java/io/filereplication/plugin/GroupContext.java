@@ -1,0 +1,103 @@
+package io.filereplication.plugin;
+
+import io.filereplication.GroupId;
+import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
+import io.filereplication.log.NodeLog;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.ThreadScheduler;
+import java.security.SecureRandom;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/** The identity, settings and threads of one group on this node. Each layer of the group is built from this context. */
+final class GroupContext {
+    private final SharedParts node;
+    private final LocalServer server;
+    private final GroupSettings settings;
+    private final Closer closer;
+    private final GroupId id;
+    private final ApplicationThreads application;
+    private final Scheduler scheduler;
+    private final NodeLog log;
+    private final SecureRandom random = new SecureRandom();
+
+    GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
+        this.node = node;
+        this.server = server;
+        this.settings = settings;
+        this.closer = closer;
+        id = RaftIds.groupId(settings.group());
+        application = own(new ApplicationThreads(name()));
+        scheduler = newScheduler("pull", workers);
+        log = NodeLog.of(self(), id, scheduler);
+    }
+
+    /** Closes {@code part} with the group, before all parts that were created earlier. */
+    <T extends AutoCloseable> T own(T part) {
+        return closer.add(part);
+    }
+
+    /** Creates a scheduler that runs at most {@code maxWorkers} tasks at a time, and is closed with the group. */
+    Scheduler newScheduler(String purpose, int maxWorkers) {
+        return own(new ThreadScheduler(name() + "-" + purpose, maxWorkers));
+    }
+
+    /** Creates a log with its own rate limit. */
+    NodeLog newLog() {
+        return NodeLog.of(self(), id, scheduler);
+    }
+
+    /** The prefix of the names of threads and connections. */
+    String name() {
+        return self() + "-" + settings.group();
+    }
+
+    /** Returns null while the server does not serve the group. */
+    RaftServer.@Nullable Division division() {
+        return server.division(settings.group());
+    }
+
+    boolean isLeader() {
+        RaftServer.Division division = division();
+        return division != null && division.getInfo().isLeader();
+    }
+
+    NodeId self() {
+        return node.self();
+    }
+
+    GroupId id() {
+        return id;
+    }
+
+    SharedParts node() {
+        return node;
+    }
+
+    LocalServer server() {
+        return server;
+    }
+
+    GroupSettings settings() {
+        return settings;
+    }
+
+    ApplicationThreads application() {
+        return application;
+    }
+
+    /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */
+    Scheduler scheduler() {
+        return scheduler;
+    }
+
+    NodeLog log() {
+        return log;
+    }
+
+    SecureRandom random() {
+        return random;
+    }
+}

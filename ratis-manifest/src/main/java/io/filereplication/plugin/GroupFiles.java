@@ -1,0 +1,167 @@
+package io.filereplication.plugin;
+
+import io.filereplication.FileToHold;
+import io.filereplication.HoldAnswer;
+import io.filereplication.NodeId;
+import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
+import io.filereplication.client.LocalNode;
+import io.filereplication.disk.LocalDisk;
+import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.FetchConfig;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.OriginFirstResolver;
+import io.filereplication.fetch.PeerHealth;
+import io.filereplication.fetch.WriteQuorum;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.RaftMembership;
+import io.filereplication.pull.Puller;
+import io.filereplication.pull.PullerConfig;
+import io.filereplication.pull.PullerHost;
+import io.filereplication.pull.PullerPeers;
+import io.filereplication.serve.FileServer;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.Store;
+import io.filereplication.store.StoreHost;
+import io.filereplication.store.StoreHost.Wanted;
+import io.filereplication.stream.DataStreamTransport;
+import io.filereplication.time.Scheduler;
+import io.filereplication.wire.Credentials;
+import java.time.InstantSource;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+
+/** The layer of a group that transfers files: pulling, serving, the write quorum, and the application's {@link LocalFileReplication}. */
+final class GroupFiles {
+    /** Parallel requests to hold files. Up to three of them wait for the same member. */
+    private static final int HOLD_WORKERS = 24;
+
+    private final GroupRaft raft;
+    private final AuthenticatedFetcher fetcher;
+    private final Puller puller;
+    private final FileServer fileServer;
+    private final Scheduler clientScheduler;
+    private final LocalFileReplication replication;
+
+    /** Opens the store, which the Raft layer needs too. {@code files} is not called before the group starts. */
+    static LocalFiles openStore(GroupContext context, Manifest manifest, Supplier<GroupFiles> files)
+            throws StorageException {
+        LocalDisk disk = LocalDisk.open(context.settings().storageRoot());
+        LocalFiles opened = null;
+        try {
+            StoreHost host = new StoreHost(
+                    context.id(),
+                    context.self(),
+                    manifest,
+                    Wanted.by(() -> files.get().puller),
+                    round -> files.get().endRound(round),
+                    context.scheduler(),
+                    InstantSource.system());
+            opened = Store.open(disk, host, context.node().settings().maxPuts());
+            return context.own(opened);
+        } finally {
+            if (opened == null) {
+                disk.close();
+            }
+        }
+    }
+
+    GroupFiles(GroupContext context, PullerConfig pull, Manifest manifest, LocalFiles store, GroupRaft raft) {
+        this.raft = raft;
+        SharedParts node = context.node();
+        GroupSettings settings = context.settings();
+        NodeId self = context.self();
+        RaftMembership members = raft.members();
+        Credentials credentials = new Credentials(node.secrets(), node.clusterName(), context.id(), self);
+        PeerHealth health = new PeerHealth(context.scheduler());
+        FetchConfig fetching = FetchConfig.defaults().withProgressTimeout(pull.progressTimeout());
+        fetcher = context.own(new AuthenticatedFetcher(
+                credentials,
+                new DataStreamTransport(
+                        context.name(), settings.group(), members, node.properties(), node.parameters()),
+                fetching,
+                node.incoming(),
+                health,
+                context.scheduler(),
+                context.random()));
+        puller = context.own(new Puller(
+                pull,
+                manifest,
+                store,
+                new PullerPeers(
+                        fetcher, settings.resolver().apply(new OriginFirstResolver(self, members, health)), members),
+                new PullerHost(
+                        raft.writer().opened(),
+                        settings.events(),
+                        context.application().events(),
+                        context.scheduler(),
+                        InstantSource.system(),
+                        context.random())));
+        fileServer = context.own(new FileServer(
+                credentials,
+                manifest,
+                store,
+                members,
+                puller::verifySoon,
+                puller::hold,
+                node.capacity(),
+                context.random()));
+        WriteQuorum quorum = new WriteQuorum(
+                self,
+                members,
+                manifest,
+                this::hold,
+                health,
+                context.newScheduler("hold", HOLD_WORKERS),
+                fetching.progressTimeout(),
+                context.newLog());
+        clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
+        replication = context.own(new LocalFileReplication(new LocalNode(
+                self,
+                manifest,
+                store,
+                puller,
+                raft.writer(),
+                quorum,
+                settings.copies(),
+                clientScheduler,
+                context.application().continuations(),
+                InstantSource.system())));
+    }
+
+    /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
+    private List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException, InterruptedException {
+        if (raft.histories().isOther(member)) {
+            throw new FetchException(FetchException.Kind.UNREACHABLE, member + " belongs to another history");
+        }
+        return fetcher.hold(member, files);
+    }
+
+    /** Ends {@code round} on a worker, because the writer's queue may be full. The future always completes, even if the log accepts nothing. */
+    private CompletableFuture<?> endRound(long round) {
+        return CompletableFuture.completedFuture(round)
+                .thenComposeAsync(ended -> raft.writer().endRound(ended).response(), clientScheduler::executeSoon);
+    }
+
+    AuthenticatedFetcher fetcher() {
+        return fetcher;
+    }
+
+    Puller puller() {
+        return puller;
+    }
+
+    FileServer fileServer() {
+        return fileServer;
+    }
+
+    /** The scheduler whose tasks may wait for space in the writer's queue. */
+    Scheduler clientScheduler() {
+        return clientScheduler;
+    }
+
+    LocalFileReplication replication() {
+        return replication;
+    }
+}

@@ -1,0 +1,98 @@
+package io.filereplication.plugin;
+
+import io.filereplication.GroupId;
+import io.filereplication.stream.DataStreamServing;
+import io.filereplication.upgrade.LeaderDuties;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * Starts and stops the parts of a group. A node serves, pulls and writes only when its standing allows that, so the
+ * parts start some time after the server. Thread-safe. Only {@link #onReplaced} blocks.
+ */
+final class GroupLifecycle {
+    private final GroupId group;
+    private final GroupRaft raft;
+    private final GroupFiles files;
+    private final GroupStatus status;
+    private final GroupMonitor monitor;
+    private final LeaderDuties duties;
+    private final DataStreamServing serving;
+    private final AtomicBoolean isStarted = new AtomicBoolean();
+    private final AtomicBoolean isMonitoring = new AtomicBoolean();
+    private final AtomicBoolean isServing = new AtomicBoolean();
+    private final AtomicBoolean isWriting = new AtomicBoolean();
+    private volatile boolean isStopped;
+
+    GroupLifecycle(
+            GroupId group,
+            GroupRaft raft,
+            GroupFiles files,
+            GroupStatus status,
+            GroupMonitor monitor,
+            LeaderDuties duties,
+            DataStreamServing serving) {
+        this.group = group;
+        this.raft = raft;
+        this.files = files;
+        this.status = status;
+        this.monitor = monitor;
+        this.duties = duties;
+        this.serving = serving;
+    }
+
+    /** Starts the checks of this node's standing. Call this when the plugin was started with its server. Idempotent. */
+    void start() {
+        if (isStarted.compareAndSet(false, true)) {
+            raft.participation().start();
+        }
+    }
+
+    /** Starts or stops the parts that depend on this node's standing. */
+    void onStandingChecked() {
+        if (!isStarted.get() || isStopped) {
+            return;
+        }
+        if (isMonitoring.compareAndSet(false, true)) {
+            monitor.start();
+        }
+        if (raft.participation().mayServe() && isServing.compareAndSet(false, true)) {
+            status.metrics().register();
+            startPuller();
+            duties.begin();
+            serving.add(group, files.fileServer());
+            if (isStopped) {
+                serving.remove(group);
+            }
+        }
+        if (raft.participation().mayWrite() && isWriting.compareAndSet(false, true)) {
+            raft.writer().start();
+        }
+        if (raft.hasLostLog()) {
+            serving.remove(group);
+        }
+        raft.updateJoining();
+    }
+
+    private void startPuller() {
+        try {
+            files.puller().start();
+        } catch (IllegalStateException e) {
+            if (!isStopped) { // otherwise another thread has closed the group, which is fine
+                throw e;
+            }
+        }
+    }
+
+    /** Call this when a newer process of this node writes into the log. This process must not touch any file from now on. */
+    void onReplaced() {
+        status.local().replaced();
+        stopServing();
+        files.puller().close();
+    }
+
+    /** Stops serving for good. Peers then get the same response as from a server without this group. */
+    void stopServing() {
+        isStopped = true;
+        serving.remove(group);
+    }
+}

@@ -1,0 +1,193 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.StorageException;
+import io.filereplication.client.GroupClient;
+import io.filereplication.client.Writer;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Reasons;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.Joining;
+import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.LogWitness;
+import io.filereplication.membership.MembershipReport;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.RaftMembership;
+import io.filereplication.membership.Standing;
+import io.filereplication.status.MemberTransport;
+import io.filereplication.status.RaftHealth;
+import io.filereplication.status.StatusMessages;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Collection;
+import java.util.List;
+import java.util.UUID;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** The layer of a group that uses Raft: the members, this node's right to vote, and the writer of log entries. */
+final class GroupRaft {
+    /** One worker sends log entries. The others complete the writer's futures and close clients. None waits for the writer's queue. */
+    private static final int WRITER_WORKERS = 3;
+
+    private final GroupContext context;
+    private final @Nullable Enrollment enrollment;
+    private final RaftMembership members;
+    private final Participation participation;
+    private final GroupClient client;
+    private final Writer writer;
+    /** Null unless this node may request to be added. */
+    private final @Nullable Joining joining;
+
+    private final MembershipReport report;
+    private final RaftHealth health;
+
+    /**
+     * @param enrollment null in an application's own server
+     * @param onStandingChecked called after each check of this node's standing; must not block
+     */
+    GroupRaft(
+            GroupContext context,
+            Manifest manifest,
+            LocalFiles store,
+            @Nullable Enrollment enrollment,
+            Runnable onStandingChecked)
+            throws StorageException {
+        this.context = context;
+        this.enrollment = enrollment;
+        SharedParts node = context.node();
+        GroupSettings settings = context.settings();
+        NodeId self = context.self();
+        members = new RaftMembership(context.server()::get, settings.group(), settings.addresses());
+        Scheduler scheduler = context.newScheduler("writer", WRITER_WORKERS);
+        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
+                self, settings.group(), peers, node.properties(), node.parameters(), scheduler::executeSoon));
+        LogWitness witness = context.own(openWitness(context, store));
+        participation = context.own(new Participation(
+                self,
+                new Participation.Host(
+                        context::division,
+                        manifest,
+                        this::isCurrent,
+                        onStandingChecked,
+                        context.scheduler(),
+                        context.log()),
+                enrollment,
+                witness,
+                members::allAndListed,
+                clients::apply,
+                settings.manifest() != null));
+        client = clients.apply(this::membersOfThisHistory);
+        UUID process = new UUID(context.random().nextLong(), context.random().nextLong());
+        writer = new Writer(
+                self, process, manifest, client, scheduler, node.settings().writer());
+        joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
+        report = new MembershipReport(participation, joining, members, manifest);
+        health = new RaftHealth(settings.group(), context.server()::started, report::exclusion, context.scheduler());
+    }
+
+    private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
+        GroupSettings settings = context.settings();
+        LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
+        for (Path raftDirectory : NodeChecks.raftDirectories(context.node().properties())) {
+            Path current =
+                    raftDirectory.resolve(settings.group().getUuid().toString()).resolve("current");
+            try {
+                witness.restoreTerm(current);
+            } catch (IOException e) {
+                throw new StorageException(
+                        StorageException.Kind.FAILED,
+                        "The Raft directory " + current + " cannot be used: " + Reasons.of(e),
+                        e);
+            }
+        }
+        return witness;
+    }
+
+    private Joining newJoining(Enrollment own) {
+        ByteString request = StatusMessages.requestToJoin(own.self());
+        MemberTransport known = histories().transport(members::allAndListed);
+        return new Joining(
+                own.joinMarker(),
+                () -> List.copyOf(known.others()),
+                member -> known.send(member, request).thenApply(StatusMessages::decodeJoin),
+                // The configuration of a removed node may still contain it.
+                () -> isCurrent() && members.isCommittedMember(own.self().getId()),
+                context.scheduler(),
+                context.log());
+    }
+
+    /** Omits the members with another history, because their leader would append this node's entries to the wrong log. */
+    private List<RaftPeer> membersOfThisHistory() {
+        return members.all().stream()
+                .filter(peer -> !histories().isOther(RaftIds.nodeId(peer)))
+                .toList();
+    }
+
+    /** Returns true once this process has applied everything that was committed before it started. */
+    private boolean isCurrent() {
+        return writer.opened().isDone() && !writer.opened().isCompletedExceptionally();
+    }
+
+    /** Requests to be added if this node is new and has no initial members, or resumes an earlier request. Call this after the server's start. */
+    void beginJoining() throws IOException {
+        if (joining != null && enrollment != null) {
+            boolean isNew = participation.isBootstrapping();
+            // A listed node with an empty log first finds out if the group exists. After a restart, a joining node may
+            // have a list again.
+            if (enrollment.group().getPeers().isEmpty() || !isNew) {
+                joining.begin(isNew);
+            }
+        }
+    }
+
+    /** Stops joining if this node has lost its log, and joins again if the group has removed this node. Never blocks. */
+    void updateJoining() {
+        if (joining == null) {
+            return;
+        }
+        if (hasLostLog()) {
+            joining.stop();
+        } else if (participation.removedBy().isPresent() && !isCurrent()) {
+            joining.rejoin();
+        }
+    }
+
+    boolean hasLostLog() {
+        return participation.standing().is(Standing.Kind.LOST);
+    }
+
+    RaftMembership members() {
+        return members;
+    }
+
+    Participation participation() {
+        return participation;
+    }
+
+    LogIdentity histories() {
+        return participation.peers();
+    }
+
+    GroupClient client() {
+        return client;
+    }
+
+    Writer writer() {
+        return writer;
+    }
+
+    MembershipReport report() {
+        return report;
+    }
+
+    RaftHealth health() {
+        return health;
+    }
+}

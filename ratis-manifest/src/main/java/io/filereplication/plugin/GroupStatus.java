@@ -1,0 +1,121 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.ReplicationFilter;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.membership.JoinHandler;
+import io.filereplication.metrics.GroupMetrics;
+import io.filereplication.metrics.PullLatencies;
+import io.filereplication.metrics.Reading;
+import io.filereplication.metrics.SnapshotMetrics.Numbers;
+import io.filereplication.pull.Puller;
+import io.filereplication.status.JoinReply;
+import io.filereplication.status.LocalStatus;
+import io.filereplication.status.Members;
+import io.filereplication.store.LocalFiles;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** The layer of a group that reports its state: this node's status, the status of the other members, and the metrics. */
+final class GroupStatus {
+    private final GroupRaft raft;
+    private final LocalStatus local;
+    private final Members members;
+    private final GroupMetrics metrics;
+
+    /** The state of the snapshot transfers of a server. Its methods must not block. */
+    interface Snapshots {
+        Numbers numbers(RaftGroupId group);
+
+        /** Returns one sentence for each problem. */
+        List<String> problems(RaftGroupId group);
+    }
+
+    /** {@code stateMachine} is null if the application's own state machine contains the manifest. */
+    GroupStatus(
+            GroupContext context,
+            Manifest manifest,
+            @Nullable ManifestStateMachine stateMachine,
+            LocalFiles store,
+            GroupRaft raft,
+            GroupFiles files,
+            PullLatencies latencies,
+            Snapshots snapshots) {
+        this.raft = raft;
+        NodeId self = context.self();
+        RaftGroupId group = context.settings().group();
+        Puller puller = files.puller();
+        Supplier<Reading> reading = () -> new Reading(
+                puller.stats(),
+                latencies.counts(),
+                files.fetcher().rejections(),
+                readiness(puller),
+                manifest.statistics(),
+                snapshotsOf(stateMachine),
+                snapshots.numbers(group),
+                files.fileServer().stats(),
+                raft.writer().numbers(),
+                context.server().isExposed());
+        metrics = context.own(
+                new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
+        local = new LocalStatus(
+                self,
+                group,
+                context.server()::get,
+                raft.health(),
+                manifest,
+                puller,
+                !context.settings().filter().equals(ReplicationFilter.ALL),
+                store,
+                () -> Stream.concat(snapshots.problems(group).stream(), raft.report().problems().stream())
+                        .toList(),
+                context.scheduler());
+        members = new Members(
+                self,
+                local::node,
+                local::file,
+                raft.histories().transport(raft.members()::all),
+                context.application().continuations());
+    }
+
+    private static Reading.Readiness readiness(Puller puller) {
+        return new Reading.Readiness(
+                puller.fullyCaughtUp(),
+                puller.catchUpCompleted(),
+                puller.caughtUpIndex(),
+                puller.problem().isPresent());
+    }
+
+    private static Reading.Snapshots snapshotsOf(@Nullable ManifestStateMachine machine) {
+        return machine == null
+                ? new Reading.Snapshots(-1, -1, 0)
+                : new Reading.Snapshots(
+                        machine.snapshotIndex(), machine.installedSnapshotIndex(), machine.snapshotFailures());
+    }
+
+    /** Returns the response to a member's request, or nothing for another message. {@code joins} is null if no node can join here. */
+    Optional<ByteString> respond(ByteString request, @Nullable JoinHandler joins) {
+        return local.handle(
+                request, raft.participation()::describe, peer -> joins == null ? JoinReply.NONE : joins.ask(peer));
+    }
+
+    LocalStatus local() {
+        return local;
+    }
+
+    Members members() {
+        return members;
+    }
+
+    GroupMetrics metrics() {
+        return metrics;
+    }
+}

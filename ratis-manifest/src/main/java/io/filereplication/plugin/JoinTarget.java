@@ -1,0 +1,48 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.membership.JoinHandler;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeer;
+
+/** A group, as the {@link JoinHandler} uses it to authenticate and add a node. */
+record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
+        implements JoinHandler.Group {
+    @Override
+    public List<RaftPeer> voters() {
+        return raft.members().peers(RaftPeerRole.FOLLOWER);
+    }
+
+    @Override
+    public void prove(RaftPeer outsider) throws IOException, InterruptedException {
+        NodeId id = RaftIds.nodeId(outsider);
+        if (raft.histories().isOther(id)) {
+            throw new IOException(
+                    id + " has the log of another history: move its Raft directory away, and start it again");
+        }
+        raft.members().expect(outsider);
+        try {
+            fetcher.prove(id);
+        } catch (FetchException e) {
+            throw new IOException(
+                    e.kind() == FetchException.Kind.AUTHENTICATION
+                            ? id + " has another secret (node.secrets), node.cluster or node.group: " + e.getMessage()
+                            : e.getMessage(),
+                    e);
+        }
+    }
+
+    @Override
+    public List<RaftPeer> addInPlace(RaftPeer outsider, Duration timeout, Consumer<String> waiting)
+            throws IOException, InterruptedException {
+        return changes.get().whileWaiting(waiting).addInPlace(outsider, timeout);
+    }
+}

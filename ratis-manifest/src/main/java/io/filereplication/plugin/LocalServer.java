@@ -1,0 +1,67 @@
+package io.filereplication.plugin;
+
+import java.io.IOException;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The Ratis server of a plugin. The plugin is built first, so the server becomes known in two steps: when it initializes a state
+ * machine, and when the application calls {@code FileReplicationPlugin.start}. RPCs can arrive between these steps. Thread-safe.
+ */
+final class LocalServer {
+    private volatile @Nullable RaftServer initializing;
+    private volatile @Nullable RaftServer started;
+    private volatile boolean isExposed;
+
+    /** Records the server that has initialized a state machine. */
+    void onInitialized(RaftServer server) {
+        initializing = server;
+    }
+
+    /**
+     * Records the server that the plugin was started with.
+     *
+     * @param exposed true if the server listens beyond loopback without mutual TLS
+     * @return false if the plugin was started with this server before
+     * @throws IllegalStateException if the plugin was started with another server
+     */
+    synchronized boolean onStarted(RaftServer server, boolean exposed) {
+        RaftServer before = started;
+        if (before == null) {
+            isExposed = exposed;
+            started = server;
+        } else if (before != server) {
+            throw new IllegalStateException("The plugin was started with server " + before.getId()
+                    + " already: build another plugin for another server");
+        }
+        return before == null;
+    }
+
+    /** Returns the server, or null before the first step. */
+    @Nullable
+    RaftServer get() {
+        RaftServer server = started;
+        return server != null ? server : initializing;
+    }
+
+    /** Returns the server, or null before the second step. */
+    @Nullable
+    RaftServer started() {
+        return started;
+    }
+
+    boolean isExposed() {
+        return isExposed;
+    }
+
+    /** Returns the server's division of {@code group}, or null if the server does not serve the group. */
+    RaftServer.@Nullable Division division(RaftGroupId group) {
+        RaftServer server = get();
+        try {
+            return server == null ? null : server.getDivision(group);
+        } catch (IOException e) {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,34 @@
+package io.filereplication.plugin;
+
+import io.filereplication.metrics.SnapshotMetrics.Numbers;
+import io.filereplication.workaround.InstallSettingMismatch;
+import java.util.List;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reports the snapshot transfers of a server in the status and the metrics of its groups.
+ *
+ * @param shipping null if Ratis transfers the snapshots
+ */
+record SnapshotReport(@Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch)
+        implements GroupStatus.Snapshots {
+    @Override
+    public Numbers numbers(RaftGroupId group) {
+        return state(group).numbers();
+    }
+
+    @Override
+    public List<String> problems(RaftGroupId group) {
+        return Stream.concat(
+                        state(group).download().map(download -> "This node " + download).stream(),
+                        mismatch.problem(group).stream())
+                .toList();
+    }
+
+    private SnapshotShipping.State state(RaftGroupId group) {
+        SnapshotShipping.State state = shipping == null ? null : shipping.state(group);
+        return state == null ? SnapshotShipping.State.NOT_SHIPPED : state;
+    }
+}
