@@ -8,8 +8,9 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The losses campaign: {@code mvn -B -ntp -q -Plosses verify}. As soon as a {@code put} returns, its origin is killed and loses its files. Every
- * tenth time, the origin also loses its Raft log, and a new member replaces it. No file may be lost.
+ * The losses campaign: {@code mvn -B -ntp -q -Pdemo -Ddemo.class=Losses -Ddemo.args=200 verify}. As soon as a
+ * {@code put} returns, its origin is killed and loses its files. Every tenth time, the origin also loses its Raft log,
+ * and a new member replaces it. No file may be lost.
  */
 public final class Losses {
     private static final int REPLACED_EVERY = 10;

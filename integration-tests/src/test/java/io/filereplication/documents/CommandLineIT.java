@@ -9,10 +9,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * Runs the shell blocks of docs/cli.md: starts a cluster, puts and fetches files, kills and replaces a
- * member, and rotates the secret.
- */
+/** Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. */
 class CommandLineIT {
     @TempDir
     Path home;
@@ -33,11 +30,11 @@ class CommandLineIT {
             script.run("bash");
 
             Path cluster = script.cluster();
-            assertThat(cluster.resolve("n4/files/reports/2026/again.parquet"))
+            assertThat(cluster.resolve("n3/files/reports/2026/report.parquet"))
                     .hasSameBinaryContentAs(cluster.resolve("report.parquet"));
-            assertThat(cluster.resolve("n4/files/notes/second.txt")).hasContent("a second file");
-            assertThat(cluster.resolve("n4/files/parts")).doesNotExist();
-            for (String node : List.of("n1", "n2", "n4")) {
+            assertThat(cluster.resolve("n3/files/notes/second.txt")).hasContent("a second file");
+            assertThat(cluster.resolve("n3/files/parts")).doesNotExist();
+            for (String node : List.of("n1", "n2", "n3")) {
                 assertThat(Files.readString(cluster.resolve(node + "/log"))).endsWith(node + " has stopped\n");
                 assertThat(cluster.resolve(node + "/control.socket")).doesNotExist();
             }
