@@ -55,7 +55,7 @@ final class FilesInsideStateMachine extends BaseStateMachine {
         files = new Manifest(group);
     }
 
-    /** Sets the plugin's group, which answers questions from other members. */
+    /** Sets the plugin's group, which handles the requests of other members. */
     void replicatedBy(ReplicatedGroup replicated) {
         group = replicated;
     }
@@ -73,7 +73,7 @@ final class FilesInsideStateMachine extends BaseStateMachine {
                         IOException.class);
     }
 
-    /** Keeps entries that can never have an effect out of the log. Only the leader's state machine is asked. */
+    /** Keeps entries that can never have an effect out of the log. Ratis calls this only on the leader. */
     @Override
     public TransactionContext startTransaction(RaftClientRequest request) throws IOException {
         TransactionContext transaction = super.startTransaction(request);
@@ -125,7 +125,10 @@ final class FilesInsideStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Members send one another questions as stale reads, for example for {@code status}. All other stale reads ask for the rows. */
+    /**
+     * Members send one another requests as stale reads, for example for {@code status}. All other stale reads return
+     * the rows.
+     */
     @Override
     public CompletableFuture<Message> queryStale(Message question, long minIndex) {
         ReplicatedGroup replicated = group;

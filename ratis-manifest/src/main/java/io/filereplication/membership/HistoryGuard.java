@@ -36,13 +36,13 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Passes Raft's messages between members to the server only if {@link Participation} accepts them. Ratis 3.3.0 has
- * no place for the sender's history in its messages.
+ * Rejects Raft RPCs from other members unless {@link Participation} accepts them. Ratis 3.3.0 has no place for the
+ * sender's history in its messages.
  *
- * <p>Also refuses messages for another member. A node that lost its disk comes back at the same address under a new id. Ratis would take
- * its confirmations for those of the old member, and count one disk twice.
+ * <p>Also rejects messages for another member. A node that lost its disk comes back at the same address under a new id.
+ * Ratis would take its confirmations for those of the old member, and count one disk twice.
  *
- * <p>A message waits without a thread until the decision is there. The messages of a call stay in order.
+ * <p>A message waits without a thread until the decision is made. The messages of a call stay in order.
  */
 public final class HistoryGuard extends ServerTransportFilter implements ServerInterceptor {
     private static final Attributes.Key<Map<GroupMember, LogIdentity.Sender>> SENDERS =
@@ -76,7 +76,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         return new Messages<>(answers, handler.startCall(answers, headers), senders);
     }
 
-    /** The answers of one call. After a refusal, the server's own answers to earlier messages are dropped. */
+    /** The responses of one call. After a rejection, the server's own responses to earlier messages are dropped. */
     private static final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private boolean isRefused;
         /** The group whose log the requests change. A stream of RPCs has one group. */

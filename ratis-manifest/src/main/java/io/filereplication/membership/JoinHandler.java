@@ -15,11 +15,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Adds nodes that ask for it. If a member had the same address, the node takes its place, because a node that lost its disk comes back at
+ * Handles join requests. If a member had the same address, the new node replaces it, because a node that lost its disk comes back at
  * its address under a new id:
  *
  * <pre>
- *   voters n1, n2, n3          n3 has lost its disk, and n3-k4x asks to be added, from n3's address
+ *   voters n1, n2, n3          n3 has lost its disk, and n3-k4x requests to join, from n3's address
  *   voters n1, n2, n3-k4x      {@link #GONE} later, if n3-k4x is still there
  * </pre>
  *
@@ -35,7 +35,7 @@ public final class JoinHandler {
      */
     public static final Duration GONE = Duration.ofSeconds(30);
 
-    /** Maximum time for one change. Afterwards, a node asks again, maybe another member. */
+    /** Timeout of one change. Afterwards the node repeats its request, possibly to another member. */
     private static final Duration LIMIT = Duration.ofMinutes(1);
 
     private final Group group;
@@ -66,7 +66,7 @@ public final class JoinHandler {
         this.log = log;
     }
 
-    /** Begins to add {@code asking} if no other node is being added, and says how far that is. */
+    /** Starts to add {@code requester} unless another node is being added, and returns the state of the request. */
     public synchronized JoinReply ask(RaftPeer asking) {
         if (!asking.getId().equals(joining)) {
             if (isWorking) {

@@ -24,9 +24,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Asks the listed members, one after another, to add this node to their group, until it is a member. A member that works on the
- * request is asked again, and the others are not. A file in the Raft directory exists meanwhile, so a restart does not end the wait. A
- * member that was removed joins again at its next start, and not while it runs.
+ * Sends join requests to the listed members, one after another, until this node is a member. While a member handles the
+ * request, only that member is polled. A marker file in the Raft directory exists meanwhile, so joining continues after
+ * a restart. A member that was removed joins again at its next start, and not while it runs.
  */
 public final class Joining {
     private static final Logger LOG = LoggerFactory.getLogger(Joining.class);
@@ -47,7 +47,7 @@ public final class Joining {
      * @param marker the file that exists while this node waits to be added
      * @param listed returns the other nodes that the settings or the configuration list
      * @param ask sends the request to one of them
-     * @param isMember tells if the group has added this node
+     * @param isMember returns true if the group has added this node
      */
     public Joining(
             Path marker,

@@ -15,10 +15,10 @@ import org.apache.ratis.util.TimeDuration;
 
 /**
  * The settings of file replication, as keys of {@link RaftProperties}. As in Ratis, each setting has a key, a default, a getter
- * that logs the effective value, and a setter. The plugin reads each setting once while it is built. It refuses an unreadable
+ * that logs the effective value, and a setter. The plugin reads each setting once while it is built. It rejects an unreadable
  * value or a value out of range with a message that names the key.
  *
- * <p>The plugin also refuses values that contradict each other, and names both. These rules apply:
+ * <p>The plugin also rejects values that contradict each other, and names both. These rules apply:
  *
  * <ul>
  *   <li>{@code bandwidth.in.per-peer} is at most {@code bandwidth.in}.
@@ -46,7 +46,10 @@ public interface FileReplicationConfigKeys {
     interface Put {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".put";
 
-        /** Puts of one group that may be in progress at once. Each keeps its bytes until its outcome is known. Further puts are refused. */
+        /**
+         * Puts of one group that may be in progress at once. Each keeps its bytes until its outcome is known. Further
+         * puts are rejected.
+         */
         String LIMIT_KEY = PREFIX + ".limit";
 
         int LIMIT_DEFAULT = Store.MAX_PUTS;
@@ -145,8 +148,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".serve";
 
         /**
-         * Answers that are sent at once, to all peers of all groups. One peer gets at most two thirds of them. The node has a
-         * thread for each answer, for as many refusals (at least 20), and 30 more.
+         * Responses that are sent at once, to all peers of all groups. One peer gets at most two thirds of them. The
+         * node has a thread for each response, for as many rejections (at least 20), and 30 more.
          */
         String TRANSFERS_KEY = PREFIX + ".transfers";
 

@@ -103,11 +103,13 @@ public final class FileReplicationNode implements AutoCloseable {
     /**
      * Starts the server, serving and pulling. If the start fails, the node is closed. Idempotent.
      *
-     * <p>The first start with a list of members asks the others first, after this method has returned. If one of them already has
-     * the group without this node, then this node takes part in nothing, and {@link #refusal} says why. Members that do not answer
-     * delay the decision by 30 s. If a member has the group with this node, but no leader, the decision waits for a leader.
+     * <p>Before a bootstrap, the node queries the other listed members, after this method has returned. If one of them
+     * already has the group without this node, then this node takes part in nothing, and {@link #refusal} says why.
+     * Members that do not reply delay the decision by 30 s. If a member has the group with this node, but no leader,
+     * the decision waits for a leader.
      *
-     * <p>A node whose Raft directory is older than it was does not vote until a leader has brought it up to date. Its status says so.
+     * <p>A node whose Raft directory is older than it was does not vote until a leader has brought it up to date. Its
+     * status says so.
      *
      * @throws IllegalStateException after {@link #close()}, or after a failed start
      */
@@ -414,33 +416,37 @@ public final class FileReplicationNode implements AutoCloseable {
             return this;
         }
 
-        /** Sets which peers are asked for a file, and in which order. {@code made} gets the default resolver, which asks the origin first. */
+        /**
+         * Sets from which peers a file is fetched, and in which order. {@code made} gets the default resolver, which
+         * tries the origin first.
+         */
         public Builder setResolver(UnaryOperator<PeerResolver> made) {
             resolver = Objects.requireNonNull(made, "resolver");
             return this;
         }
 
         /**
-         * Lets this node join a group that exists already. If {@link #setGroup} has no members, the node asks those of {@link
-         * #setAddresses} to add it, and they do so if it proves the secret. If {@link #setGroup} has members, they begin the group only
-         * after each of them has answered that it has no group yet. A node that was removed joins again at its next start. Default: an operator or a program adds the node.
+         * Lets this node join a group that exists already. If {@link #setGroup} has no members, the node sends join
+         * requests to those of {@link #setAddresses}, which add it if it proves the secret. If {@link #setGroup} has
+         * members, they bootstrap the group only after each of them has replied that it has no group yet. A node that
+         * was removed joins again at its next start. Default: an operator or a program adds the node.
          */
         public Builder setJoining(boolean joining) {
             joins = joining;
             return this;
         }
 
-        /** Sets how long the first start waits for members that do not answer. */
+        /** Sets how long the bootstrap waits for members that do not reply. */
         Builder setBootstrapTimeout(Duration limit) {
             bootstrapTimeout = limit;
             return this;
         }
 
         /**
-         * Checks the settings, opens the storage and builds the server. Only the data stream port is open afterwards, because
-         * Ratis binds it while the server is built.
+         * Checks the settings, opens the storage and builds the server. Only the data stream port is open afterwards,
+         * because Ratis binds it while the server is built.
          *
-         * @throws IllegalArgumentException if a part is missing or a setting is refused; the message names it
+         * @throws IllegalArgumentException if a part is missing or a setting is invalid; the message names it
          * @throws IOException if the storage or a port cannot be used
          */
         public FileReplicationNode build() throws IOException {
@@ -580,7 +586,7 @@ public final class FileReplicationNode implements AutoCloseable {
             // and no snapshot.
             settings.setIfUnset(RaftServerConfigKeys.Snapshot.CREATION_GAP_KEY, "1");
             settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY, "true");
-            // Keeps the log back to the older of the two snapshots when an operator asks for a new one.
+            // Keeps the log back to the older of the two snapshots when an operator requests a new one.
             settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_PRESERVATION_LOG_NUM_KEY, SNAPSHOT_ENTRIES);
             return settings;
         }

@@ -83,12 +83,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Returns the state machines for the groups of this plugin. {@code others} provides those of all other groups, and of groups
-     * whose manifest is inside a state machine of the application. It may return null for a group that it does not have. The
-     * server refuses such a group. If it finds one on its disk while it starts, it logs an error and does not serve that group.
+     * Returns the state machines for the groups of this plugin. {@code others} provides those of all other groups, and
+     * of groups whose manifest is inside a state machine of the application. It may return null for a group that it
+     * does not have. The server rejects such a group. If it finds one on its disk while it starts, it logs an error and
+     * does not serve that group.
      *
-     * <p>After {@link Builder#shipSnapshots}, the server's {@code getDivision(id).getStateMachine()} returns an object of this plugin.
-     * {@link #unwrap} returns your own.
+     * <p>After {@link Builder#shipSnapshots}, the server's {@code getDivision(id).getStateMachine()} returns an object
+     * of this plugin. {@link #unwrap} returns your own.
      */
     public StateMachine.Registry registry(StateMachine.Registry others) {
         return group -> {
@@ -144,16 +145,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Adds a group to a running server. Call this before you tell the server to serve the group ({@code GroupManagementApi.add}),
-     * because the server then asks the registry for the state machine. Serving and pulling begin when the server has loaded the
-     * group.
+     * Adds a group to a running server. Call this before you tell the server to serve the group ({@code
+     * GroupManagementApi.add}), because the server then gets the state machine from the registry. Serving and pulling
+     * begin when the server has loaded the group.
      *
-     * <p>When the server removes the group, serving and pulling end, peers are refused, and the group's storage is closed. Its
-     * files stay on disk.
+     * <p>When the server removes the group, serving and pulling end, requests of peers are rejected, and the group's
+     * storage is closed. Its files stay on disk.
      *
      * <p>Blocks while the storage is opened, and while a removed group with the same id is being closed.
      *
-     * @throws IllegalArgumentException if the group already exists or a setting is refused
+     * @throws IllegalArgumentException if the group already exists or a setting is invalid
      * @throws IllegalStateException if the plugin is closed
      * @throws StorageException if the storage root cannot store files safely
      */
@@ -319,10 +320,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * The parameters that the server is built with. {@link #build()} sets two of them:
-         * {@link RaftServerConfigKeys.DataStream#SERVER_API_RESOLVER_PARAMETER}, because Ratis looks for the file server there,
-         * and {@link GrpcConfigKeys.Server#SERVICES_CUSTOMIZER_PARAMETER}, to work around errors of Ratis 3.3.0. Objects that
-         * are already set there keep working.
+         * The parameters that the server is built with. {@link #build()} sets two of them: {@link
+         * RaftServerConfigKeys.DataStream#SERVER_API_RESOLVER_PARAMETER}, because Ratis finds the file server there,
+         * and {@link GrpcConfigKeys.Server#SERVICES_CUSTOMIZER_PARAMETER}, to work around errors of Ratis 3.3.0.
+         * Objects that are already set there keep working.
          */
         public Builder setParameters(Parameters same) {
             parameters = Objects.requireNonNull(same, "parameters");
@@ -342,16 +343,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * Sends the snapshots of all state machines of the server as files, instead of Ratis's stream of chunks: from any member, only
-         * the files that are missing, and without the leader's heap. The state machines stay as they are. They keep the files of
-         * their snapshots below {@code sm/} or {@code getSnapshotDir()}, name them in {@code getLatestSnapshot()}, and load them in
-         * {@code reinitialize()}.
+         * Sends the snapshots of all state machines of the server as files, instead of Ratis's stream of chunks: from
+         * any member, only the files that are missing, and without the leader's heap. The state machines stay as they
+         * are. They keep the files of their snapshots below {@code sm/} or {@code getSnapshotDir()}, name them in
+         * {@code getLatestSnapshot()}, and load them in {@code reinitialize()}.
          *
-         * <p>{@link #build()} then switches off {@code raft.server.log.appender.install.snapshot.enabled}. All members must ship
-         * snapshots, or none: members with different settings refuse each other's snapshots until they agree.
+         * <p>{@link #build()} then switches off {@code raft.server.log.appender.install.snapshot.enabled}. All members
+         * must ship snapshots, or none: members with different settings reject each other's snapshots until they agree.
          *
-         * <p>If the application switches that setting off itself, each state machine that implements
-         * {@code notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning.
+         * <p>If the application switches that setting off itself, each state machine that implements {@code
+         * notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning.
          */
         public Builder shipSnapshots() {
             shipsSnapshots = true;
@@ -361,7 +362,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Checks all settings, opens the storage of each group, and installs the file server.
          *
-         * @throws IllegalArgumentException if a part is missing or a setting is refused
+         * @throws IllegalArgumentException if a part is missing or a setting is invalid
          * @throws StorageException if a storage root cannot store files safely
          */
         public FileReplicationPlugin build() throws StorageException {

@@ -88,9 +88,9 @@ public record GroupSettings(
     }
 
     /**
-     * Returns a copy that uses a manifest inside the application's own state machine. That state machine has three duties: it
-     * passes the manifest the log entries that {@link io.filereplication.manifest.LogEntries#isEntry} recognizes, writes the
-     * manifest into its snapshot, and answers stale reads with {@link ReplicatedGroup#answer}.
+     * Returns a copy that uses a manifest inside the application's own state machine. That state machine has three
+     * duties: it passes the manifest the log entries that {@link io.filereplication.manifest.LogEntries#isEntry}
+     * recognizes, writes the manifest into its snapshot, and handles stale reads with {@link ReplicatedGroup#answer}.
      */
     public GroupSettings withManifest(Manifest own) {
         return new GroupSettings(

@@ -44,7 +44,10 @@ final class GroupTable {
 
     private final Map<RaftGroupId, ReplicatedGroup> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
-    /** The server outlives the plugin, at least for a moment, and must go on refusing the messages that it refused before. */
+    /**
+     * The server outlives the plugin, at least for a moment, and must go on rejecting the messages that it rejected
+     * before.
+     */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
     private boolean closed;

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>Wait until enough of the voters that stay have every file that was registered until then.
  *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a configuration
  *       without a quorum can never be committed or undone. {@link #force} does not skip this step.
- *   <li>Ask Raft for the new voters. If somebody else has changed the voters meanwhile, begin again.
+ *   <li>Submit the new configuration to Raft. If somebody else has changed the voters meanwhile, begin again.
  * </ol>
  *
  * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
@@ -75,10 +75,11 @@ public final class MemberChange {
         boolean hasLeader();
 
         /**
-         * Asks {@code joining} if it can join. Raft's change would wait for a node that cannot, and block all other changes.
+         * Checks that {@code joining} can join. Raft's change would wait for a node that cannot, and block all other
+         * changes.
          *
          * @throws MemberChangeException if the node can never join as it is
-         * @throws IOException if the node does not answer. The message has its address and the cause
+         * @throws IOException if the node does not reply. The message has its address and the cause
          */
         void check(RaftPeer joining) throws IOException;
 
@@ -94,7 +95,7 @@ public final class MemberChange {
         /** Returns the members that do not have every wanted file that was registered up to this log index, with the reasons. */
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
-        /** Asks Raft for the members {@code next}. Fails if the current members are not {@code present}. */
+        /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
         void set(Members present, Members next) throws IOException;
 
         /** Closes connections. The group can be used again. */

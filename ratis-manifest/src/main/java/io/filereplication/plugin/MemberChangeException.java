@@ -14,7 +14,7 @@ public final class MemberChangeException extends IOException {
     public enum Kind {
         /** The request is wrong, for example because the node is the last voter. Nothing was changed. */
         INVALID,
-        /** The new member does not answer or cannot join, or this node is in no group itself. Nothing was changed. */
+        /** The new member does not reply or cannot join, or this node is in no group itself. Nothing was changed. */
         NOT_READY,
         /** There was no leader in time, or too few of the new voters follow the log or have every file. Nothing was changed. Try again. */
         TIMED_OUT,

@@ -95,8 +95,9 @@ final class NodeChecks {
     }
 
     /**
-     * Switches off the settings with which Ratis says that log entries are on the disk when they are not. A node then would confirm
-     * entries that a power loss takes. Does not refuse them: earlier builds accepted them, and such a cluster must start again.
+     * Switches off the settings with which Ratis says that log entries are on the disk when they are not. A node then
+     * would confirm entries that a power loss takes. Does not reject them: earlier builds accepted them, and such a
+     * cluster must start again.
      *
      * @return the settings that were on
      */

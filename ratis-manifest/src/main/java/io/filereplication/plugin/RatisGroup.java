@@ -57,10 +57,16 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The Raft group of {@link MemberChange}: asks the leader for new members, and each member for its files. Not thread-safe. */
+/**
+ * The Raft group of {@link MemberChange}: submits configurations to the leader, and polls the status of each member.
+ * Not thread-safe.
+ */
 final class RatisGroup implements MemberChange.Group {
     private static final Logger LOG = LoggerFactory.getLogger(RatisGroup.class);
-    /** Maximum wait for one answer. If a request times out, the leader continues the change, and the next request finds it done. */
+    /**
+     * Timeout of one request. If a request times out, the leader continues the change, and the next request finds it
+     * done.
+     */
     private static final TimeDuration ANSWER_LIMIT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
 
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
@@ -129,7 +135,7 @@ final class RatisGroup implements MemberChange.Group {
         try {
             return asking.getGroupManagementApi(joining.getId()).info(id);
         } catch (StatusRuntimeException e) {
-            // Ratis 3.3.0 translates the failures of all other questions to a server, but not of this one.
+            // Ratis 3.3.0 translates the failures of all other requests to a server, but not of this one.
             throw GrpcUtil.unwrapException(e);
         }
     }

@@ -68,9 +68,9 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Answers a question that another member asks by a stale read. If the application's own state machine contains the manifest,
-     * that state machine passes the message of each stale read here. Returns nothing if the message is a query of the application
-     * itself. Never blocks.
+     * Handles a request that another member has sent as a stale read. If the application's own state machine contains
+     * the manifest, that state machine passes the message of each stale read here. Returns nothing if the message is a
+     * query of the application itself. Never blocks.
      */
     public Optional<ByteString> answer(ByteString question) {
         return parts.respond(question);
@@ -107,7 +107,7 @@ public final class ReplicatedGroup {
         return parts.files().puller().caughtUpIndex();
     }
 
-    /** Up to {@code limit} files that no member has, as every member has answered. */
+    /** Up to {@code limit} files that no member has, according to the replies of all members. */
     public List<FileVersion> unavailable(int limit) {
         return parts.files().puller().unavailable(limit);
     }
@@ -148,7 +148,7 @@ public final class ReplicatedGroup {
         return parts.files().puller().stats();
     }
 
-    /** The current numbers of this node's answers to its peers. */
+    /** The current numbers of this node's responses to its peers. */
     public ServeStats serveStats() {
         return parts.files().fileServer().stats();
     }
@@ -175,7 +175,7 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * The file server, which answers this node's peers.
+     * The file server, which serves this node's peers.
      *
      * @deprecated an implementation type. Use {@link #pauseServing}, {@link #resumeServing} and {@link #serveStats}
      */
@@ -205,7 +205,9 @@ public final class ReplicatedGroup {
         return parts.raft().histories().isOther(member);
     }
 
-    /** How long ago the member last answered a question of this process, to within ten seconds. Empty if it never did. */
+    /**
+     * How long ago the member last replied to a request of this process, to within ten seconds. Empty if it never did.
+     */
     public Optional<Duration> sinceAnswer(NodeId member) {
         return parts.raft().histories().sinceResponse(member);
     }
@@ -277,9 +279,10 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It pauses serving, waits
-     * for this node's puts and registrations, pauses pulling, and waits for the current pulls and answers, at most
-     * {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and {@link #resumePulling}.
+     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It pauses
+     * serving, waits for this node's puts and registrations, pauses pulling, and waits for the current pulls and
+     * responses, at most {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and {@link
+     * #resumePulling}.
      *
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */

@@ -19,9 +19,9 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * Converts {@link RaftProperties} into the settings of the parts. The properties are read once for all groups of a server,
- * because each read logs the value. Values that are out of range or contradict each other are refused before anything is opened,
- * with a message that names them. {@link FileReplicationConfigKeys} lists the rules.
+ * Converts {@link RaftProperties} into the settings of the parts. The properties are read once for all groups of a
+ * server, because each read logs the value. Values that are out of range or contradict each other are rejected before
+ * anything is opened, with a message that names them. {@link FileReplicationConfigKeys} lists the rules.
  */
 final class ReplicationSettings {
     /** Enough for a change of one file, and twice what Ratis adds to a log entry. */
@@ -121,7 +121,7 @@ final class ReplicationSettings {
         return to;
     }
 
-    /** Passes a value to a part. If the part refuses the value, the error names the setting. */
+    /** Passes a value to a part. If the part rejects the value, the error names the setting. */
     private static <T, R> R take(String key, T value, Function<T, R> part) {
         try {
             return part.apply(value);

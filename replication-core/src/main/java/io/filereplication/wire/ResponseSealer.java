@@ -28,7 +28,7 @@ import java.util.Map;
  *  56   prefix digest       32 bytes, SHA-256 of the file before the offset
  *  88   tag                 32 bytes
  *
- * a refusal, kind 5:
+ * a rejection, kind 5:
  *  40   code                 2 bytes, see {@link RefusalCode}
  *  42   tag                 32 bytes
  *
