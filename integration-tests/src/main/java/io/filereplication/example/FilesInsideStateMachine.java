@@ -130,13 +130,13 @@ final class FilesInsideStateMachine extends BaseStateMachine {
      * the rows.
      */
     @Override
-    public CompletableFuture<Message> queryStale(Message question, long minIndex) {
+    public CompletableFuture<Message> queryStale(Message request, long minIndex) {
         ReplicatedGroup replicated = group;
         if (replicated == null) {
             return CompletableFuture.failedFuture(new IllegalStateException("This node is starting"));
         }
         Message answer = replicated
-                .answer(question.getContent())
+                .answer(request.getContent())
                 .map(Message::valueOf)
                 .orElseGet(() -> Message.valueOf(Long.toString(rows.get())));
         return CompletableFuture.completedFuture(answer);

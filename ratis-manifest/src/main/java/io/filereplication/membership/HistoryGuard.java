@@ -72,29 +72,29 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         if (senders == null || !isOfMember) {
             return handler.startCall(call, headers);
         }
-        Answers<Q, R> answers = new Answers<>(call);
-        return new Messages<>(answers, handler.startCall(answers, headers), senders);
+        Responses<Q, R> responses = new Responses<>(call);
+        return new Messages<>(responses, handler.startCall(responses, headers), senders);
     }
 
     /** The responses of one call. After a rejection, the server's own responses to earlier messages are dropped. */
-    private static final class Answers<Q, R> extends SimpleForwardingServerCall<Q, R> {
-        private boolean isRefused;
+    private static final class Responses<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private boolean isRejected;
         /** The group whose log the requests change. A stream of RPCs has one group. */
         private volatile @Nullable Participation group;
 
-        Answers(ServerCall<Q, R> call) {
+        Responses(ServerCall<Q, R> call) {
             super(call);
         }
 
-        synchronized void refuse(String reason) {
-            if (!isRefused) {
-                isRefused = true;
+        synchronized void reject(String reason) {
+            if (!isRejected) {
+                isRejected = true;
                 super.close(Status.FAILED_PRECONDITION.withDescription(reason), new Metadata());
             }
         }
 
-        synchronized boolean isRefused() {
-            return isRefused;
+        synchronized boolean isRejected() {
+            return isRejected;
         }
 
         @Override
@@ -103,7 +103,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             if (changed != null) {
                 changed.logChanged();
             }
-            if (!isRefused) {
+            if (!isRejected) {
                 boolean isRecovering = changed != null && changed.standing().is(Standing.Kind.RECOVERING);
                 super.sendMessage(isRecovering ? withoutReset(message) : message);
             }
@@ -124,7 +124,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public synchronized void close(Status status, Metadata trailers) {
-            if (!isRefused) {
+            if (!isRejected) {
                 super.close(status, trailers);
             }
         }
@@ -132,32 +132,35 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
     /** The events of one call. gRPC calls the methods one after another. */
     private final class Messages<Q> extends ServerCall.Listener<Q> {
-        private final Answers<Q, ?> answers;
+        private final Responses<Q, ?> responses;
         private final ServerCall.Listener<Q> server;
         private final Map<GroupMember, LogIdentity.Sender> senders;
         /** Completes when the server has seen all earlier events. */
         private CompletableFuture<?> earlier = CompletableFuture.completedFuture(null);
 
-        Messages(Answers<Q, ?> answers, ServerCall.Listener<Q> server, Map<GroupMember, LogIdentity.Sender> senders) {
-            this.answers = answers;
+        Messages(
+                Responses<Q, ?> responses,
+                ServerCall.Listener<Q> server,
+                Map<GroupMember, LogIdentity.Sender> senders) {
+            this.responses = responses;
             this.server = server;
             this.senders = senders;
         }
 
         @Override
         public void onMessage(Q message) {
-            CompletableFuture<Optional<String>> refusal = refusal(message, senders, answers);
-            if (earlier.isDone() && refusal.isDone()) {
-                pass(message, refusal.join());
+            CompletableFuture<Optional<String>> rejection = rejection(message, senders, responses);
+            if (earlier.isDone() && rejection.isDone()) {
+                pass(message, rejection.join());
             } else {
-                earlier = earlier.thenCombine(refusal, (done, reason) -> reason)
+                earlier = earlier.thenCombine(rejection, (done, reason) -> reason)
                         .thenAccept(reason -> whole(() -> pass(message, reason)));
             }
         }
 
-        private void pass(Q message, Optional<String> refusal) {
-            refusal.ifPresent(answers::refuse);
-            if (!answers.isRefused()) {
+        private void pass(Q message, Optional<String> rejection) {
+            rejection.ifPresent(responses::reject);
+            if (!responses.isRejected()) {
                 server.onMessage(message);
             }
         }
@@ -165,7 +168,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         @Override
         public void onHalfClose() {
             after(() -> {
-                if (!answers.isRefused()) {
+                if (!responses.isRejected()) {
                     server.onHalfClose();
                 }
             });
@@ -199,13 +202,13 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             try {
                 event.run();
             } catch (RuntimeException e) {
-                answers.refuse(String.valueOf(e.getMessage()));
+                responses.reject(String.valueOf(e.getMessage()));
             }
         }
     }
 
-    private CompletableFuture<Optional<String>> refusal(
-            Object message, Map<GroupMember, LogIdentity.Sender> senders, Answers<?, ?> answers) {
+    private CompletableFuture<Optional<String>> rejection(
+            Object message, Map<GroupMember, LogIdentity.Sender> senders, Responses<?, ?> responses) {
         RaftRpcRequestProto request = request(message);
         RaftGroupId group = request == null
                 ? null
@@ -214,7 +217,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         if (request == null || group == null || participation == null) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
-        answers.group = participation;
+        responses.group = participation;
         NodeId self = participation.peers().self();
         NodeId from = RaftIds.nodeId(request.getRequestorId());
         String to = request.getReplyId().toStringUtf8();

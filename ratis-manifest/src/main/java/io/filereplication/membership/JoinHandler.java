@@ -36,7 +36,7 @@ public final class JoinHandler {
     public static final Duration GONE = Duration.ofSeconds(30);
 
     /** Timeout of one change. Afterwards the node repeats its request, possibly to another member. */
-    private static final Duration LIMIT = Duration.ofMinutes(1);
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     private final Group group;
     private final Scheduler time;
@@ -67,22 +67,22 @@ public final class JoinHandler {
     }
 
     /** Starts to add {@code requester} unless another node is being added, and returns the state of the request. */
-    public synchronized JoinReply ask(RaftPeer asking) {
-        if (!asking.getId().equals(joining)) {
+    public synchronized JoinReply handle(RaftPeer requester) {
+        if (!requester.getId().equals(joining)) {
             if (isWorking) {
                 return new JoinReply("it adds " + joining + " first", true);
             }
-            joining = asking.getId();
+            joining = requester.getId();
             state = "it begins";
             isWorking = true;
-            time.executeSoon(() -> add(asking));
+            time.executeSoon(() -> add(requester));
         }
-        JoinReply answer = new JoinReply(state, isWorking);
+        JoinReply reply = new JoinReply(state, isWorking);
         if (!isWorking) {
             // The node has heard the result. Its next request is a new one.
             joining = null;
         }
-        return answer;
+        return reply;
     }
 
     private synchronized void state(String now, boolean goesOn) {
@@ -90,29 +90,29 @@ public final class JoinHandler {
         isWorking = goesOn;
     }
 
-    private void add(RaftPeer asking) {
+    private void add(RaftPeer requester) {
         String result = "it failed, see its log";
         try {
-            group.prove(asking);
-            List<RaftPeerId> gone = othersAt(asking);
+            group.prove(requester);
+            List<RaftPeerId> gone = othersAt(requester);
             if (!gone.isEmpty()) {
                 state(
                         "it waits " + GONE.toSeconds() + " s, and then removes " + gone + ", which had this address",
                         true);
                 time.sleep(GONE);
             }
-            List<RaftPeer> voters = group.addInPlace(asking, LIMIT, reason -> state(reason, true));
+            List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, reason -> state(reason, true));
             log.info(
                     LOG,
                     "added {} at {}, which asked for it{}; voters: {}",
-                    asking.getId(),
-                    asking.getAddress(),
+                    requester.getId(),
+                    requester.getAddress(),
                     gone.isEmpty() ? "" : ", in place of " + gone,
                     voters.stream().map(RaftPeer::getId).toList());
             result = "it is a member";
         } catch (IOException | IllegalArgumentException e) {
             result = Reasons.of(e);
-            log.failure(LOG, "did not add {}, which asked for it: {}", asking.getId(), result);
+            log.failure(LOG, "did not add {}, which asked for it: {}", requester.getId(), result);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
@@ -120,11 +120,11 @@ public final class JoinHandler {
         }
     }
 
-    private List<RaftPeerId> othersAt(RaftPeer asking) {
+    private List<RaftPeerId> othersAt(RaftPeer requester) {
         return group.voters().stream()
-                .filter(voter -> voter.getAddress().equals(asking.getAddress()))
+                .filter(voter -> voter.getAddress().equals(requester.getAddress()))
                 .map(RaftPeer::getId)
-                .filter(id -> !id.equals(asking.getId()))
+                .filter(id -> !id.equals(requester.getId()))
                 .toList();
     }
 }

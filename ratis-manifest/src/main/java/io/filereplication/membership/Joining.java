@@ -35,7 +35,7 @@ public final class Joining {
 
     private final Path marker;
     private final Supplier<List<NodeId>> listed;
-    private final Function<NodeId, CompletableFuture<JoinReply>> ask;
+    private final Function<NodeId, CompletableFuture<JoinReply>> send;
     private final BooleanSupplier isMember;
     private final Scheduler time;
     private final NodeLog log;
@@ -46,19 +46,19 @@ public final class Joining {
     /**
      * @param marker the file that exists while this node waits to be added
      * @param listed returns the other nodes that the settings or the configuration list
-     * @param ask sends the request to one of them
+     * @param send sends the request to one of them
      * @param isMember returns true if the group has added this node
      */
     public Joining(
             Path marker,
             Supplier<List<NodeId>> listed,
-            Function<NodeId, CompletableFuture<JoinReply>> ask,
+            Function<NodeId, CompletableFuture<JoinReply>> send,
             BooleanSupplier isMember,
             Scheduler time,
             NodeLog log) {
         this.marker = marker;
         this.listed = listed;
-        this.ask = ask;
+        this.send = send;
         this.isMember = isMember;
         this.time = time;
         this.log = log;
@@ -99,7 +99,7 @@ public final class Joining {
             directory.force(true);
         }
         if (isStarted.compareAndSet(false, true)) {
-            ask(0);
+            send(0);
         }
     }
 
@@ -108,7 +108,7 @@ public final class Joining {
         isStopped = true;
     }
 
-    private void ask(int number) {
+    private void send(int number) {
         if (isStopped) {
             return;
         }
@@ -118,17 +118,17 @@ public final class Joining {
         }
         List<NodeId> members = listed.get();
         if (members.isEmpty()) {
-            time.schedule(PAUSE, () -> time.executeSoon(() -> ask(0)));
+            time.schedule(PAUSE, () -> time.executeSoon(() -> send(0)));
             return;
         }
         NodeId member = members.get(number % members.size());
-        var unused = ask.apply(member)
+        var unused = send.apply(member)
                 .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                .handle((answer, failure) -> {
-                    boolean isWorking = answer != null && answer.isWorking();
-                    note(sentence(member, answer, failure), isWorking);
+                .handle((reply, failure) -> {
+                    boolean isWorking = reply != null && reply.isWorking();
+                    note(sentence(member, reply, failure), isWorking);
                     int next = isWorking ? number : number + 1;
-                    time.schedule(PAUSE, () -> time.executeSoon(() -> ask(next)));
+                    time.schedule(PAUSE, () -> time.executeSoon(() -> send(next)));
                     return null;
                 });
     }
@@ -143,13 +143,13 @@ public final class Joining {
         }
     }
 
-    private static String sentence(NodeId member, @Nullable JoinReply answer, @Nullable Throwable failure) {
-        if (answer == null) {
+    private static String sentence(NodeId member, @Nullable JoinReply reply, @Nullable Throwable failure) {
+        if (reply == null) {
             return member + " does not answer: " + Reasons.of(failure);
         }
-        return answer.state().isEmpty()
+        return reply.state().isEmpty()
                 ? member + " has a build that adds no nodes by itself: run 'member add' there"
-                : member + " says: " + answer.state();
+                : member + " says: " + reply.state();
     }
 
     private void note(String reason, boolean isWorking) {

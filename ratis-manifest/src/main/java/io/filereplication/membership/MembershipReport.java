@@ -27,7 +27,7 @@ public final class MembershipReport {
     /** The reason why this node gets no log entries, whether or not the group has a leader. */
     public Optional<String> exclusion() {
         Standing standing = participation.standing();
-        if (standing.isRefused()) {
+        if (standing.isRejected()) {
             return Optional.of(standing.reason());
         }
         return participation
@@ -44,7 +44,7 @@ public final class MembershipReport {
         LogIdentity peers = participation.peers();
         List<String> problems = new ArrayList<>(peers.problems());
         Standing standing = participation.standing();
-        if (!standing.isRefused()
+        if (!standing.isRejected()
                 && !standing.is(Standing.Kind.VOTING)
                 && !standing.reason().isEmpty()) {
             problems.add(standing.reason());

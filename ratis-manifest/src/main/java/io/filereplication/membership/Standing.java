@@ -23,7 +23,7 @@ public record Standing(Kind kind, String reason) {
     }
 
     /** Returns true if the node stays out of the group until somebody changes its settings or the members. */
-    public boolean isRefused() {
+    public boolean isRejected() {
         return kind == Kind.LOST || (kind == Kind.ABSENT && !reason.isEmpty());
     }
 

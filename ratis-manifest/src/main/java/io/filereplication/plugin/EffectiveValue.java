@@ -25,7 +25,7 @@ final class EffectiveValue {
     static boolean flag(RaftProperties properties, String key, boolean preset, Consumer<String> log) {
         String text = properties.getTrimmed(key);
         if (text != null && !text.equalsIgnoreCase("true") && !text.equalsIgnoreCase("false")) {
-            throw refused(properties, key, "true or false", null);
+            throw invalid(properties, key, "true or false", null);
         }
         return told(key, properties.getBoolean(key, preset), preset, log);
     }
@@ -64,11 +64,11 @@ final class EffectiveValue {
         try {
             return read.get();
         } catch (IllegalArgumentException e) {
-            throw refused(properties, key, kind, e);
+            throw invalid(properties, key, kind, e);
         }
     }
 
-    private static IllegalArgumentException refused(
+    private static IllegalArgumentException invalid(
             RaftProperties properties, String key, String kind, @Nullable Throwable cause) {
         return new IllegalArgumentException(key + " is '" + properties.get(key) + "', which is not " + kind, cause);
     }

@@ -179,7 +179,7 @@ public final class FileReplicationNode implements AutoCloseable {
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
         Standing standing = replicated.parts().raft().participation().standing();
-        return standing.isRefused()
+        return standing.isRejected()
                 ? Optional.of(new Refusal(standing.reason(), standing.is(Standing.Kind.ABSENT)))
                 : Optional.empty();
     }

@@ -104,7 +104,7 @@ final class GroupStatus {
     /** Returns the response to a member's request, or nothing for another message. {@code joins} is null if no node can join here. */
     Optional<ByteString> respond(ByteString request, @Nullable JoinHandler joins) {
         return local.handle(
-                request, raft.participation()::describe, peer -> joins == null ? JoinReply.NONE : joins.ask(peer));
+                request, raft.participation()::describe, peer -> joins == null ? JoinReply.NONE : joins.handle(peer));
     }
 
     LocalStatus local() {

@@ -67,7 +67,7 @@ final class RatisGroup implements MemberChange.Group {
      * Timeout of one request. If a request times out, the leader continues the change, and the next request finds it
      * done.
      */
-    private static final TimeDuration ANSWER_LIMIT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
+    private static final TimeDuration REQUEST_TIMEOUT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
 
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
@@ -94,7 +94,7 @@ final class RatisGroup implements MemberChange.Group {
         this.self = context.self();
         this.properties = new RaftProperties(context.node().properties());
         this.parameters = context.node().parameters();
-        RaftClientConfigKeys.Rpc.setRequestTimeout(this.properties, ANSWER_LIMIT);
+        RaftClientConfigKeys.Rpc.setRequestTimeout(this.properties, REQUEST_TIMEOUT);
     }
 
     @Override
@@ -112,11 +112,11 @@ final class RatisGroup implements MemberChange.Group {
     public void check(RaftPeer joining) throws IOException {
         String silent = joining.getAddress();
         // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient asking = connect(List.of(joining))) {
-            refuseUnlessItCanJoin(joining, info(asking, joining));
+        try (RaftClient raftClient = connect(List.of(joining))) {
+            requireCanJoin(joining, info(raftClient, joining));
             silent = joining.getDataStreamAddress();
             try (Socket stream = new Socket()) {
-                stream.connect(NetUtils.createSocketAddr(silent), ANSWER_LIMIT.toIntExact(TimeUnit.MILLISECONDS));
+                stream.connect(NetUtils.createSocketAddr(silent), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
             }
         } catch (MemberChangeException e) {
             throw e;
@@ -131,17 +131,17 @@ final class RatisGroup implements MemberChange.Group {
         }
     }
 
-    private GroupInfoReply info(RaftClient asking, RaftPeer joining) throws IOException {
+    private GroupInfoReply info(RaftClient raftClient, RaftPeer joining) throws IOException {
         try {
-            return asking.getGroupManagementApi(joining.getId()).info(id);
+            return raftClient.getGroupManagementApi(joining.getId()).info(id);
         } catch (StatusRuntimeException e) {
             // Ratis 3.3.0 translates the failures of all other requests to a server, but not of this one.
             throw GrpcUtil.unwrapException(e);
         }
     }
 
-    private static void refuseUnlessItCanJoin(RaftPeer joining, GroupInfoReply answer) throws MemberChangeException {
-        String self = answer.getRoleInfoProto().getSelf().getId().toStringUtf8();
+    private static void requireCanJoin(RaftPeer joining, GroupInfoReply info) throws MemberChangeException {
+        String self = info.getRoleInfoProto().getSelf().getId().toStringUtf8();
         if (!self.equals(joining.getId().toString())) {
             throw new MemberChangeException(
                     Kind.INVALID,
@@ -149,12 +149,12 @@ final class RatisGroup implements MemberChange.Group {
                             + ": correct the id or the address",
                     null);
         }
-        List<RaftPeerProto> others = answer.getConf().stream()
+        List<RaftPeerProto> others = info.getConf().stream()
                 .flatMap(configuration -> configuration.getPeersList().stream())
                 .filter(peer -> !peer.getId().toStringUtf8().equals(self))
                 .toList();
         boolean leadsItself = others.isEmpty()
-                && answer.getConf().stream().anyMatch(configuration -> configuration.getPeersCount() > 0);
+                && info.getConf().stream().anyMatch(configuration -> configuration.getPeersCount() > 0);
         if (leadsItself) {
             throw new MemberChangeException(
                     Kind.NOT_READY,
@@ -231,12 +231,12 @@ final class RatisGroup implements MemberChange.Group {
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            status.members().nodes(MEMBER_TIMEOUT).get().forEach((member, answer) -> {
+            status.members().nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
                 if (raft.histories().isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
-                } else if (answer instanceof MemberAnswer.Silent<NodeStatus> silent) {
+                } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {
                     objections.put(member, "it does not answer (" + silent.reason() + ")");
-                } else if (answer instanceof MemberAnswer.Answered<NodeStatus> answered) {
+                } else if (result instanceof MemberAnswer.Answered<NodeStatus> answered) {
                     check.apply(answered.said()).ifPresent(reason -> objections.put(member, reason));
                 }
             });
@@ -283,10 +283,11 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public void set(Members present, Members next) throws IOException {
-        RaftClient asking = client == null ? connect(present.voters()) : client;
-        client = asking;
+        RaftClient raftClient = client == null ? connect(present.voters()) : client;
+        client = raftClient;
         try {
-            asking.admin()
+            raftClient
+                    .admin()
                     .setConfiguration(SetConfigurationRequest.Arguments.newBuilder()
                             .setMode(SetConfigurationRequest.Mode.COMPARE_AND_SET)
                             .setServersInCurrentConf(present.voters())
@@ -303,7 +304,7 @@ final class RatisGroup implements MemberChange.Group {
                 List<RaftPeerId> members = Stream.concat(present.voters().stream(), present.listeners().stream())
                         .map(RaftPeer::getId)
                         .toList();
-                StagingTimeoutFix.enforce(asking, RaftIds.peerId(leader), members, properties);
+                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties);
             }
             throw e;
         }
@@ -324,7 +325,7 @@ final class RatisGroup implements MemberChange.Group {
         Throwable root = Reasons.root(failure);
         // Ratis's message about a timeout describes its request.
         return root instanceof TimeoutIOException || root instanceof TimeoutException
-                ? "no answer within " + ANSWER_LIMIT
+                ? "no answer within " + REQUEST_TIMEOUT
                 : Reasons.of(root);
     }
 

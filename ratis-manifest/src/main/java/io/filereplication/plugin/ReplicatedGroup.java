@@ -72,8 +72,8 @@ public final class ReplicatedGroup {
      * the manifest, that state machine passes the message of each stale read here. Returns nothing if the message is a
      * query of the application itself. Never blocks.
      */
-    public Optional<ByteString> answer(ByteString question) {
-        return parts.respond(question);
+    public Optional<ByteString> answer(ByteString request) {
+        return parts.respond(request);
     }
 
     /**

@@ -64,15 +64,15 @@ final class JoinHandlerTest {
                 .toList();
     }
 
-    private JoinReply ask(RaftPeer joining) {
-        admission.ask(joining);
+    private JoinReply handle(RaftPeer joining) {
+        admission.handle(joining);
         time.runAll();
-        return admission.ask(joining);
+        return admission.handle(joining);
     }
 
     @Test
     void aNodeThatProvesTheSecretBecomesAMember() {
-        assertThat(ask(peer("n4", "n4")).isWorking()).isFalse();
+        assertThat(handle(peer("n4", "n4")).isWorking()).isFalse();
 
         assertThat(voters()).containsExactly("n1", "n2", "n3", "n4");
     }
@@ -80,50 +80,50 @@ final class JoinHandlerTest {
     @Test
     void aNodeWithAnotherSecretHearsTheReasonAndCanAskAgain() {
         provesTheSecret = false;
-        assertThat(ask(peer("n4", "n4"))).isEqualTo(new JoinReply("n4 has another secret", false));
+        assertThat(handle(peer("n4", "n4"))).isEqualTo(new JoinReply("n4 has another secret", false));
         assertThat(voters()).hasSize(3);
 
         provesTheSecret = true;
-        ask(peer("n4", "n4"));
+        handle(peer("n4", "n4"));
         assertThat(voters()).hasSize(4);
     }
 
     /** With both, a majority would be three of four, and the lost member does not count. */
     @Test
     void aNodeTakesThePlaceOfTheMemberThatHadItsAddressInOneStep() {
-        ask(peer("n3-new", "n3"));
+        handle(peer("n3-new", "n3"));
 
         assertThat(voters()).containsExactly("n1", "n2", "n3-new");
         assertThat(group.done)
                 .as("files are waited for before the change")
                 .containsExactly("end of round", "voters [n1, n2, n3-new]");
 
-        ask(peer("n3-newer", "n3"));
+        handle(peer("n3-newer", "n3"));
         assertThat(voters()).as("lost again").containsExactly("n1", "n2", "n3-newer");
     }
 
     @Test
     void aMemberKeepsItsPlaceForAWhileAndIfItComesBack() {
-        admission.ask(peer("n3-new", "n3"));
+        admission.handle(peer("n3-new", "n3"));
         time.schedule(JoinHandler.GONE.minusMillis(1), () -> {
             assertThat(voters()).containsExactly("n1", "n2", "n3");
-            assertThat(admission.ask(peer("n3-new", "n3")).state()).contains("removes [n3]");
+            assertThat(admission.handle(peer("n3-new", "n3")).state()).contains("removes [n3]");
             group.answers = false;
         });
         time.runAll();
 
-        assertThat(admission.ask(peer("n3-new", "n3")).state()).contains("n3-new does not answer");
+        assertThat(admission.handle(peer("n3-new", "n3")).state()).contains("n3-new does not answer");
         assertThat(voters()).containsExactly("n1", "n2", "n3");
     }
 
     @Test
     void aMemberIsNotReplacedWhileTheOthersLackItsFiles() {
         group.lacking.put(NodeId.of("n2"), 0L);
-        assertThat(ask(peer("n3-new", "n3")).state()).contains("every file must be on 2 of the remaining voters");
+        assertThat(handle(peer("n3-new", "n3")).state()).contains("every file must be on 2 of the remaining voters");
         assertThat(voters()).containsExactly("n1", "n2", "n3");
 
         group.lacking.clear();
-        ask(peer("n3-new", "n3"));
+        handle(peer("n3-new", "n3"));
         assertThat(voters()).containsExactly("n1", "n2", "n3-new");
     }
 
@@ -132,28 +132,28 @@ final class JoinHandlerTest {
         group.stopped.put(NodeId.of("n1"), 0L);
         group.stopped.put(NodeId.of("n2"), 0L);
 
-        assertThat(ask(peer("n3-new", "n3")).state()).contains("the group would stop");
+        assertThat(handle(peer("n3-new", "n3")).state()).contains("the group would stop");
         assertThat(voters()).containsExactly("n1", "n2", "n3");
     }
 
     @Test
     void aMemberIsReplacedIfOneCopyOfAFilteredFileRemains() {
         group.filtered.addAll(List.of(NodeId.of("n1"), NodeId.of("n2")));
-        assertThat(ask(peer("n3-new", "n3")).state()).contains("hot/a must be on 2", "is on 0");
+        assertThat(handle(peer("n3-new", "n3")).state()).contains("hot/a must be on 2", "is on 0");
 
         group.filtered.remove(NodeId.of("n1"));
-        ask(peer("n3-new", "n3"));
+        handle(peer("n3-new", "n3"));
         assertThat(voters()).containsExactly("n1", "n2", "n3-new");
     }
 
     @Test
     void aSecondNodeWaitsForTheFirst() {
-        admission.ask(peer("n4", "n4"));
+        admission.handle(peer("n4", "n4"));
 
-        assertThat(admission.ask(peer("n5", "n5"))).isEqualTo(new JoinReply("it adds n4 first", true));
+        assertThat(admission.handle(peer("n5", "n5"))).isEqualTo(new JoinReply("it adds n4 first", true));
 
         time.runAll();
-        ask(peer("n5", "n5"));
+        handle(peer("n5", "n5"));
         assertThat(voters()).containsExactly("n1", "n2", "n3", "n4", "n5");
     }
 }

@@ -218,7 +218,7 @@ public final class FileServer implements AutoCloseable {
             // Without a known configuration, members cannot be distinguished from non-members.
             RefusalCode code = known.isEmpty() ? RefusalCode.BUSY : RefusalCode.NOT_MEMBER;
             counters.rejectedNonMember(code);
-            return sendRefusal(request, code, capacity.strangersRefusals, out);
+            return sendRejection(request, code, capacity.strangersRefusals, out);
         }
         counters.requestOf(peer);
         if (!request.hasSessionsVersion()) {
@@ -304,10 +304,10 @@ public final class FileServer implements AutoCloseable {
 
     private boolean rejectAll(ProvenRequest request, RefusalCode code, WatchedChannel out) throws IOException {
         counters.rejected(request.client(), code);
-        return sendRefusal(request, code, capacity.refusals, out);
+        return sendRejection(request, code, capacity.refusals, out);
     }
 
-    private boolean sendRefusal(ProvenRequest request, RefusalCode code, Permits permits, WatchedChannel out)
+    private boolean sendRejection(ProvenRequest request, RefusalCode code, Permits permits, WatchedChannel out)
             throws IOException {
         ByteBuffer message = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
         request.response().rejectAll(message, code);
