@@ -30,8 +30,8 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
     /**
      * Opens a session with {@code peer} for the files of {@code group}.
      *
-     * @throws WireException if the peer refuses the session
-     * @throws FetchException if the peer does not answer
+     * @throws WireException if the peer rejects the session
+     * @throws FetchException if the peer does not respond
      */
     public ClientSession sayTo(RaftPeer peer, RaftGroupId group) throws Exception {
         NodeId asked = NodeId.of(peer.getId().toString());

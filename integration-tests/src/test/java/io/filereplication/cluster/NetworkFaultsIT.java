@@ -125,8 +125,8 @@ class NetworkFaultsIT {
     }
 
     /**
-     * A thousand connections replay recorded messages and read no answers. The server refuses each message, still serves the real peer, and
-     * afterwards has released all threads and memory.
+     * A thousand connections replay recorded messages and read no responses. The server rejects each message, still
+     * serves the real peer, and afterwards has released all threads and memory.
      */
     @Test
     void aThousandHalfOpenStreamsKeepNobodyOut() throws Exception {
@@ -208,7 +208,10 @@ class NetworkFaultsIT {
         return count;
     }
 
-    /** Waits until the server has refused each replayed hello and request as a repetition, and nothing for any other reason. */
+    /**
+     * Waits until the server has rejected each replayed hello and request as a repetition, and nothing for any other
+     * reason.
+     */
     private void awaitRefused(ServeStats heard, long connections) {
         await().atMost(TestCluster.PATIENCE)
                 .untilAsserted(() -> assertThat(stats().authFailures())

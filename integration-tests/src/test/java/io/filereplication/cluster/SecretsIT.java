@@ -148,7 +148,10 @@ class SecretsIT {
         Files.move(next, secretsFile(node), StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
     }
 
-    /** Runs a cluster with TRACE logs of all classes, including Ratis. Files replicate, a node with a wrong secret is refused, secrets rotate. */
+    /**
+     * Runs a cluster with TRACE logs of all classes, including Ratis. Files replicate, a node with a wrong secret is
+     * rejected, secrets rotate.
+     */
     @Test
     void neitherASecretNorAKeyMadeOfItIsEverLogged() throws Exception {
         Path log = directory.resolve("log");
@@ -183,7 +186,7 @@ class SecretsIT {
         List<String> secret = new ArrayList<>(List.of(TracedNodes.OLD, TracedNodes.NEW, TracedNodes.WRONG));
         for (int i = 1; i <= 3; i++) {
             List<String> keys = Files.readAllLines(directory.resolve("keys" + i), StandardCharsets.US_ASCII);
-            // Node 3 refuses all hellos, so there is only one key for each secret.
+            // Node 3 rejects all hellos, so there is only one key for each secret.
             assertThat(keys).as("keys from handshakes with node %s", i).hasSizeGreaterThanOrEqualTo(i == 3 ? 2 : 16);
             secret.addAll(keys);
         }

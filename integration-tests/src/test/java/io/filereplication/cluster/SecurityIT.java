@@ -170,8 +170,8 @@ class SecurityIT {
     }
 
     /**
-     * Returns the type of the server's first HTTP/2 frame. With TLS 1.3, a client learns only at its first read that the server has refused
-     * its certificate.
+     * Returns the type of the server's first HTTP/2 frame. With TLS 1.3, a client learns only at its first read that
+     * the server has rejected its certificate.
      */
     private static int firstFrame(SSLContext context, String address) throws IOException {
         int port = NetUtils.createSocketAddr(address).getPort();
@@ -179,7 +179,7 @@ class SecurityIT {
                 (SSLSocket) context.getSocketFactory().createSocket(InetAddress.getLoopbackAddress(), port)) {
             socket.setSoTimeout(30_000);
             SSLParameters parameters = socket.getSSLParameters();
-            // Ratis's server refuses clients that do not offer HTTP/2.
+            // Ratis's server rejects clients that do not offer HTTP/2.
             parameters.setApplicationProtocols(new String[] {"h2"});
             socket.setSSLParameters(parameters);
             socket.startHandshake();

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 class StalledReaderIT {
     private static final int MIB = 1 << 20;
     private static final Duration PATIENCE = Duration.ofSeconds(10);
-    /** The answers to so many requests do not fit into the buffers of sender and receiver. */
+    /** The responses to so many requests do not fit into the buffers of sender and receiver. */
     private static final int REQUESTS = 3;
 
     @TempDir
@@ -90,7 +90,7 @@ class StalledReaderIT {
         }
     }
 
-    /** Waits, because the server releases a permit a moment after the reader has the whole answer. */
+    /** Waits, because the server releases a permit a moment after the reader has the complete response. */
     private static void awaitNothingIsTaken(TestCluster cluster) {
         await().atMost(TestCluster.PATIENCE)
                 .untilAsserted(

@@ -103,7 +103,7 @@ public final class TracedNodes {
             this.log = log;
         }
 
-        /** Returns true when both nodes have refused their new secrets file. */
+        /** Returns true when both nodes have rejected their new secrets file. */
         boolean areOfBoth() throws IOException {
             String text = last + new String(log.readAllBytes(), StandardCharsets.ISO_8859_1);
             for (String node : List.of("n1", "n2")) {

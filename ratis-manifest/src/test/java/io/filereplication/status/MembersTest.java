@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
-/** A question to all members gets a result for each of them, also for silent ones. */
+/** A request to all members gets a result for each of them, also for silent ones. */
 class MembersTest {
     private static final NodeId N1 = NodeId.of("n1");
     private static final NodeId N2 = NodeId.of("n2");
@@ -88,7 +88,7 @@ class MembersTest {
                 .containsEntry(N2, new Silent<>("its build does not know this question"));
     }
 
-    /** Ratis does not check for which member a question is. */
+    /** Ratis does not check to which member a stale read is addressed. */
     @Test
     void aLostMemberIsSilentAlthoughAnotherNodeRepliesAtItsAddress() throws Exception {
         FileStatus other = new FileStatus(NodeId.of("n2-new"), 4, new Lsn(1, 0), new Lsn(1, 0));

@@ -107,7 +107,7 @@ class StatusMessagesTest {
         }
     }
 
-    /** An answer to another question than the one that was asked would be wrong. */
+    /** A reply to a request of another kind would be misread. */
     @Test
     void aRequestOfANewerBuildGetsAnEmptyReply() {
         FileStatus file = new FileStatus(N1, 9, new Lsn(4, 1), null);

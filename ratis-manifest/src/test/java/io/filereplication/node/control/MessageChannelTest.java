@@ -12,7 +12,7 @@ import java.nio.channels.ByteChannel;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
-/** Messages may arrive in any pieces. Truncated and oversized messages are refused. */
+/** Messages may arrive in any pieces. Truncated and oversized messages are rejected. */
 class MessageChannelTest {
     private static final UploadProto MESSAGE = UploadProto.newBuilder()
             .setData(ByteString.copyFromUtf8("some bytes"))

@@ -20,7 +20,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
-/** Viewers of the status page share the questions to the members, and two answers make a rate. */
+/** Viewers of the status page share the requests to the members, and two samples give a rate. */
 class GroupWatchTest {
     private final AtomicLong nanos = new AtomicLong();
     private CompletableFuture<ByteString> reply = new CompletableFuture<>();

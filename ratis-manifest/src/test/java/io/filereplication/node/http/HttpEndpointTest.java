@@ -36,7 +36,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The HTTP answers of a real node, also while other clients block their connections. */
+/** The HTTP responses of a real node, also while other clients block their connections. */
 class HttpEndpointTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -166,7 +166,7 @@ class HttpEndpointTest {
         Path source = Files.write(directory.resolve("source"), new byte[] {1, 2, 3});
         node.files().put(FilePath.of("a/b"), source, Attributes.NONE);
 
-        // A reading may be half a second old, so the first answers may not show the put.
+        // A reading may be half a second old, so the first responses may not show the put.
         AtomicReference<Map<String, PrometheusParser.Family>> latest = new AtomicReference<>(Map.of());
         await().atMost(TIMEOUT).untilAsserted(() -> {
             HttpResponse<String> response = get("/metrics");

@@ -50,7 +50,7 @@ class StatusPageTest {
         return new NodeStatus.Failure(new FileVersion(FilePath.of(path), new Lsn(3, 0)), 2, reason);
     }
 
-    /** The page of n1. Members without a status do not answer. */
+    /** The page of n1. Members without a status do not reply. */
     static StatusPage page(Set<NodeId> strangers, NodeStatus... replies) {
         Map<NodeId, MemberAnswer<NodeStatus>> all = new LinkedHashMap<>();
         for (NodeId id : List.of(N1, N2, N3)) {
