@@ -50,6 +50,7 @@
     <junit.version>6.1.3</junit.version>
     <kubernetes-model.version>7.4.0</kubernetes-model.version>
     <rocksdb.version>11.8.1</rocksdb.version>
+    <sqlite.version>3.53.4.0</sqlite.version>
 
     <!-- build -->
     <errorprone.version>2.42.0</errorprone.version>
@@ -250,6 +251,11 @@
         <artifactId>rocksdbjni</artifactId>
         <version>${rocksdb.version}</version>
         <classifier>linux64</classifier>
+      </dependency>
+      <dependency>
+        <groupId>org.xerial</groupId>
+        <artifactId>sqlite-jdbc</artifactId>
+        <version>${sqlite.version}</version>
       </dependency>
     </dependencies>
   </dependencyManagement>
