@@ -1,6 +1,7 @@
 package io.filereplication.campaign;
 
 import io.filereplication.campaign.Ledger.Call;
+import io.filereplication.campaign.Ledger.Commit;
 import io.filereplication.campaign.Ledger.Sample;
 import io.filereplication.campaign.Machine.Entry;
 import io.filereplication.campaign.Workload.Pace;
@@ -9,10 +10,18 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.SplittableRandom;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BinaryOperator;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -82,7 +91,7 @@ final class Campaign {
         Sample first = currentSample(cluster.running().get(0));
         List<String> members = cluster.running().stream().map(Machine::id).toList();
         Promise promise = new Promise(members.size());
-        Operator operator = new Operator(cluster, promise, members);
+        Operator operator = new Operator(cluster, promise, new BootstrapCheck(first.history()), members);
         for (Step step : Plan.round(random)) {
             note("step " + ++steps + ": " + step);
             String result = operator.execute(step);
@@ -115,14 +124,22 @@ final class Campaign {
         List<Sample> samples = List.copyOf(ledger.samples);
         List<Ledger.View> made = List.copyOf(ledger.views);
         requireNoViolations(ledger);
-        if (promise.keepsLog()) {
-            Timeline timeline = new Timeline(first, List.copyOf(ledger.commits));
-            ManifestCheck.samples(timeline, samples);
-            ManifestCheck.views(timeline, made);
-            LinearizabilityCheck.calls(timeline, ended);
+        List<Commit> commits = List.copyOf(ledger.commits);
+        if (promise.keepsEachHistory()) {
+            for (Sample begin : promise.keepsLog() ? List.of(first) : beginnings(first, samples)) {
+                // With one log, a commit of another history is a violation.
+                Predicate<UUID> isOwn =
+                        history -> promise.keepsLog() || begin.history().equals(history);
+                Timeline timeline = new Timeline(begin, select(commits, Commit::history, isOwn));
+                ManifestCheck.samples(timeline, select(samples, Sample::history, isOwn));
+                ManifestCheck.views(timeline, select(made, Ledger.View::history, isOwn));
+                LinearizabilityCheck.calls(timeline, select(ended, Call::history, isOwn));
+            }
             strictRounds++;
             calls += ended.size();
             views += made.size();
+        }
+        if (promise.keepsLog()) {
             return;
         }
         if (!promise.hadAlarm()) {
@@ -130,6 +147,19 @@ final class Campaign {
         }
         // The images may belong to a history or a branch of the log that was given up.
         cluster.installed().forEach(Machine::forgetImages);
+    }
+
+    /** The manifest with which each history enters the round. */
+    private static Collection<Sample> beginnings(Sample first, List<Sample> samples) {
+        Map<UUID, Sample> beginnings = new HashMap<>();
+        samples.forEach(sample -> beginnings.merge(
+                sample.history(), sample, BinaryOperator.minBy(Comparator.comparingLong(Sample::index))));
+        beginnings.put(first.history(), first);
+        return beginnings.values();
+    }
+
+    private static <T> List<T> select(List<T> all, Function<T, UUID> history, Predicate<UUID> isWanted) {
+        return all.stream().filter(item -> isWanted.test(history.apply(item))).toList();
     }
 
     /** Only a witness can notice a loss: a member that acknowledged the change, and still has its disk. */

@@ -122,11 +122,11 @@ class ChecksTest {
         ManifestCheck.views(
                 timeline,
                 List.of(
-                        new View("view", 20, Map.of(PATH, TWO.sha256()), file -> true),
-                        new View("view", 20, Map.of(), file -> false)));
+                        new View("view", HISTORY, 20, Map.of(PATH, TWO.sha256()), file -> true),
+                        new View("view", HISTORY, 20, Map.of(), file -> false)));
         rejects(
                 "keep/a is absent",
-                () -> ManifestCheck.views(timeline, List.of(new View("view", 20, Map.of(), file -> true))));
+                () -> ManifestCheck.views(timeline, List.of(new View("view", HISTORY, 20, Map.of(), file -> true))));
     }
 
     @Test
@@ -162,6 +162,30 @@ class ChecksTest {
         assertThat(promise.objection(1, Part.JOURNAL, false)).isEmpty();
         assertThat(promise.objection(1, Part.STORAGE_ROOT, false)).isPresent();
         assertThat(promise.objection(2, Part.EVERYTHING, true)).isPresent();
+    }
+
+    @Test
+    void aRecoveryLeavesEachHistoryIntactUnlessADiskIsDamaged() {
+        Promise promise = new Promise(5);
+        promise.recovered("n1");
+        assertThat(promise.keepsLog()).isFalse();
+        assertThat(promise.keepsEachHistory()).isTrue();
+
+        promise.damage(2, Part.JOURNAL, false);
+        assertThat(promise.keepsEachHistory()).isFalse();
+    }
+
+    @Test
+    void nodesThatWaitForTheGroupBootstrapNoOtherOne() {
+        UUID second = new UUID(2, 2);
+        BootstrapCheck check = new BootstrapCheck(HISTORY);
+        check.saw("n1", HISTORY, false);
+        check.saw("n2", null, false);
+        check.saw("n3", null, true);
+        rejects("second history", () -> check.saw("n2", second, false));
+
+        check.saw("n4", null, false);
+        assertThatCode(() -> check.saw("n2", second, false)).doesNotThrowAnyException();
     }
 
     @Test
@@ -203,10 +227,10 @@ class ChecksTest {
     }
 
     private static Call call(Change change, Outcome outcome, long begin, long end) {
-        return new Call("n1", change, outcome, begin, end);
+        return new Call("n1", HISTORY, change, outcome, begin, end);
     }
 
     private static Call read(FileEntry found, long begin, long end) {
-        return new Call("n1", new Read(PATH, Optional.ofNullable(found)), Outcome.DONE, begin, end);
+        return new Call("n1", HISTORY, new Read(PATH, Optional.ofNullable(found)), Outcome.DONE, begin, end);
     }
 }

@@ -36,7 +36,7 @@ final class Ledger {
     record Sample(String node, UUID history, long index, Map<FilePath, FileEntry> files) {}
 
     /** The files in a view or a backup, with the digests of their bytes. It must have the files of the manifest that are {@code wanted}. */
-    record View(String name, long index, Map<FilePath, Sha256> files, Predicate<FileEntry> wanted) {}
+    record View(String name, UUID history, long index, Map<FilePath, Sha256> files, Predicate<FileEntry> wanted) {}
 
     /** A request of a client. */
     sealed interface Request {}
@@ -60,6 +60,6 @@ final class Ledger {
         UNKNOWN
     }
 
-    /** A request with its outcome. The times come from {@link #now}. */
-    record Call(String node, Request request, Outcome outcome, long begin, long end) {}
+    /** A request with its outcome. The times come from {@link #now}. {@code history} is that of the node at the end, or null. */
+    record Call(String node, UUID history, Request request, Outcome outcome, long begin, long end) {}
 }

@@ -92,6 +92,11 @@ final class NodeProcess implements ManifestListener {
         }
     }
 
+    @Override
+    public String toString() {
+        return id;
+    }
+
     void close() throws InterruptedException {
         workload.end();
         node.close();

@@ -14,13 +14,19 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Predicate;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
 
 /** Executes the steps of one round, and tells the {@link Promise} what they cost. A step that fails or does not apply is no violation. */
 final class Operator {
@@ -28,6 +34,7 @@ final class Operator {
 
     private final Cluster cluster;
     private final Promise promise;
+    private final BootstrapCheck bootstraps;
     private final List<Thread> changes = new ArrayList<>();
     private List<Machine> cast = List.of();
     private List<String> members;
@@ -36,9 +43,10 @@ final class Operator {
 
     private Random random = new Random(0);
 
-    Operator(Cluster cluster, Promise promise, List<String> members) {
+    Operator(Cluster cluster, Promise promise, BootstrapCheck bootstraps, List<String> members) {
         this.cluster = cluster;
         this.promise = promise;
+        this.bootstraps = bootstraps;
         this.members = members;
     }
 
@@ -70,6 +78,7 @@ final class Operator {
             case START_SPARE -> cluster.spares().isEmpty() ? "no spare" : startSpare();
             case REMOVE -> remove(machines.get(0), false).text();
             case REMOVE_BY_FORCE -> remove(machines.get(0), true).text();
+            case RECONFIGURE -> reconfigure(machines.get(0));
             case REPLACE -> replace(machines.get(0));
             case RECOVER -> recover(machines.get(0));
             case BACK_UP -> each(machines, this::backUp);
@@ -83,7 +92,16 @@ final class Operator {
             case IDLE -> idle();
             case AWAIT_BOOTSTRAP -> awaitBootstrap();
         };
+        watchBootstraps();
         return machines.isEmpty() ? result : machines + " " + result;
+    }
+
+    private void watchBootstraps() {
+        for (Machine machine : cluster.running()) {
+            UUID history = machine.node().group().manifest().history();
+            bootstraps.saw(
+                    machine.process(), history, history == null && Repair.says(machine, "waits until the group of"));
+        }
     }
 
     /** Waits for the commands that still run. They end by their own timeouts. */
@@ -154,6 +172,9 @@ final class Operator {
         } else {
             cluster.start(machine);
         }
+        if (machine.isRunning()) {
+            bootstraps.saw(machine.process(), null, false);
+        }
         return machine.startFailure().orElse("");
     }
 
@@ -201,6 +222,31 @@ final class Operator {
         }
         RaftPeerId id = RaftPeerId.valueOf(machine.id());
         return change(true, change -> (isForced ? change.force() : change).remove(id, timeout()));
+    }
+
+    /** Ratis checks neither the files nor the quorum. So this needs undamaged members that all run, and counts as forced. */
+    private String reconfigure(Machine leader) throws IOException {
+        RaftServer server = leader.node().server();
+        RaftGroupId group = leader.node().group().id();
+        RaftConfiguration now = server.getDivision(group).getRaftConf();
+        boolean isSafe = promise.keepsFiles()
+                && openRemovals == 0
+                && changes.stream().noneMatch(Thread::isAlive)
+                && now.getCurrentPeers().size() >= Cluster.MIN_VOTERS
+                && now.getCurrentPeers().stream()
+                        .allMatch(peer -> cluster.withId(peer.getId().toString())
+                                .filter(member -> member.isRunning() && !promise.isDamaged(member.number))
+                                .isPresent());
+        if (!isSafe) {
+            return "not safe";
+        }
+        promise.forceOut(leader.number);
+        List<RaftPeer> others = now.getCurrentPeers().stream()
+                .filter(peer -> !peer.getId().equals(server.getId()))
+                .toList();
+        var unused = server.setConfigurationAsync(
+                new SetConfigurationRequest(ClientId.randomId(), server.getId(), group, 1, others));
+        return open(true, "requested").text();
     }
 
     private String replace(Machine machine) throws IOException, InterruptedException {
@@ -271,6 +317,7 @@ final class Operator {
         String result = new Recovery(cluster, promise).recover(machine);
         if (machine.isRunning()) {
             members = List.of(machine.id());
+            bootstraps.allow(machine.node().group().manifest().history());
         }
         return result;
     }
@@ -312,9 +359,10 @@ final class Operator {
     private String write(int changes, int electionTimeouts) throws InterruptedException {
         int before = cluster.clients.acknowledged.get();
         cluster.clients.pace = Pace.BUSY;
-        boolean unused = Polling.until(
-                cluster.electionTimeout.multipliedBy(electionTimeouts),
-                () -> cluster.running().isEmpty() || cluster.clients.acknowledged.get() >= before + changes);
+        boolean unused = Polling.until(cluster.electionTimeout.multipliedBy(electionTimeouts), () -> {
+            watchBootstraps();
+            return cluster.running().isEmpty() || cluster.clients.acknowledged.get() >= before + changes;
+        });
         cluster.clients.pace = Pace.CALM;
         return cluster.clients.acknowledged.get() - before + " acknowledged";
     }

@@ -29,13 +29,14 @@ final class Plan {
     }
 
     private void move() {
-        switch (random.nextInt(20)) {
+        switch (random.nextInt(22)) {
             case 0, 1, 2, 3 -> laggingMembersMeetDamage();
             case 4, 5, 6 -> disturbDownload();
             case 7, 8 -> changeMembersWhileOneIsAway();
             case 9, 10 -> shrink();
             case 11, 12 -> readFromSlowMember();
-            case 13 -> disaster();
+            case 13 -> recover();
+            case 14, 15 -> loseAllButOneDisk();
             default -> singleSteps(3 + random.nextInt(5));
         }
     }
@@ -90,10 +91,14 @@ final class Plan {
         add(Action.MEND_NETWORK);
         maybe(Action.STALL_DOWNLOADS, Who.FIRST);
         add(Action.START, Who.FIRST);
-        if (random.nextInt(3) == 0) {
-            singleSteps(2);
-        } else {
-            changeMembers();
+        switch (random.nextInt(3)) {
+            case 0 -> singleSteps(2);
+            case 1 -> changeMembers();
+            default -> {
+                add(Action.WRITE);
+                add(Action.RECONFIGURE, Who.LEADER);
+                add(Action.WRITE);
+            }
         }
         add(Action.MEND_NETWORK);
         add(Action.WRITE);
@@ -123,26 +128,44 @@ final class Plan {
         add(Action.BACK_UP, Who.FIRST);
     }
 
-    /** A second history begins, or the logs diverge. Then the first member comes back, and more happens. */
-    private void disaster() {
-        if (random.nextBoolean()) {
-            maybe(Action.STOP, Who.ALL);
-            add(Action.RECOVER, Who.NEXT);
-            maybe(Action.ADD, Who.NOBODY);
-        } else {
-            add(Action.TAKE_IMAGE, Who.ALL);
-            add(Action.WRITE_MUCH);
-            add(Action.STOP, Who.ALL);
-            add(oneOf(Action.LOSE_DISK_RECKLESSLY, Action.DAMAGE_RECKLESSLY), Who.ALL_BUT_FIRST);
-            add(Action.START, Who.ALL_BUT_FIRST);
-            add(Action.AWAIT_BOOTSTRAP);
-        }
+    /** A second history begins. Then the former members come back, and more happens. */
+    private void recover() {
+        maybe(Action.STOP, Who.ALL);
+        add(Action.RECOVER, Who.NEXT);
+        maybe(Action.ADD, Who.NOBODY);
         add(Action.WRITE);
         add(Action.START, Who.ALL);
         add(Action.CAST);
         if (random.nextBoolean()) {
             disturbDownload();
         }
+    }
+
+    /** The others bootstrap again, or their logs diverge. The intact member returns during their bootstrap, or after it. */
+    private void loseAllButOneDisk() {
+        add(Action.TAKE_IMAGE, Who.ALL);
+        add(Action.WRITE_MUCH);
+        add(Action.STOP, Who.ALL);
+        add(
+                oneOf(Action.LOSE_DISK_RECKLESSLY, Action.LOSE_DISK_RECKLESSLY, Action.DAMAGE_RECKLESSLY),
+                Who.ALL_BUT_FIRST);
+        if (random.nextInt(3) == 0) {
+            add(Action.START, Who.NEXT);
+            maybe(Action.AWAIT_BOOTSTRAP, Who.NOBODY);
+            add(Action.START, Who.FIRST);
+            add(Action.WRITE);
+            add(Action.START, Who.ALL);
+        } else {
+            add(Action.START, Who.ALL_BUT_FIRST);
+            add(Action.AWAIT_BOOTSTRAP);
+            add(Action.WRITE);
+            add(Action.STOP, Who.NEXT);
+            add(Action.WRITE_MUCH);
+            add(Action.START, Who.FIRST);
+            add(Action.WRITE);
+            add(Action.START, Who.NEXT);
+        }
+        add(Action.WRITE);
     }
 
     private Action start() {

@@ -19,6 +19,7 @@ final class Promise {
     private Optional<String> ended = Optional.empty();
     private boolean keepsFiles = true;
     private boolean hadAlarm;
+    private boolean wasRecovered;
 
     Promise(int voters) {
         this.voters = voters;
@@ -75,7 +76,15 @@ final class Promise {
         return 2 * machines.size() < voters;
     }
 
-    void end(String reason) {
+    /** The survivor begins a history of its own, and the former members may continue theirs. */
+    void recovered(String survivor) {
+        end(survivor + " was recovered");
+        wasRecovered = true;
+        hadAlarm = true;
+        voters = 1;
+    }
+
+    private void end(String reason) {
         ended = ended.or(() -> Optional.of(reason));
     }
 
@@ -95,6 +104,11 @@ final class Promise {
     /** True while there must be one log with every acknowledged change, and a quorum once the faults end. */
     boolean keepsLog() {
         return ended.isEmpty();
+    }
+
+    /** True while each history must have one log, even if there are several histories. */
+    boolean keepsEachHistory() {
+        return keepsLog() || (wasRecovered && damaged.isEmpty());
     }
 
     /** True while a member must have the bytes of each registered file. */

@@ -72,9 +72,7 @@ final class Recovery {
             }
             return e.getMessage();
         }
-        promise.end(machine + " was recovered");
-        promise.alarm();
-        promise.votersAre(1);
+        promise.recovered(machine.id());
         cluster.start(machine);
         if (!machine.isRunning()
                 || !Polling.until(

@@ -28,6 +28,8 @@ record Step(Action action, Who who, long seed) {
         START_SPARE,
         REMOVE,
         REMOVE_BY_FORCE,
+        /** The leader removes itself with Ratis's {@code setConfiguration}, as an application may. */
+        RECONFIGURE,
         /** Removes the member, and adds its machine under a new id. */
         REPLACE,
         RECOVER,

@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.UUID;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -35,11 +36,16 @@ final class Views {
         this.wanted = machine.wanted();
     }
 
+    /** The history of the node's manifest, or null. */
+    UUID history() {
+        return node.group().manifest().history();
+    }
+
     void view(Ledger ledger) throws InterruptedException {
         Path directory = scratch.resolve("view");
         try {
             long index = node.files().view("", directory, WAIT).logIndex();
-            ledger.views.add(new View("view of " + id, index, digests(directory), wanted));
+            ledger.views.add(new View("view of " + id, history(), index, digests(directory), wanted));
             DiskImage.delete(directory);
         } catch (StorageException e) {
             if (Files.exists(directory)) {
@@ -57,7 +63,8 @@ final class Views {
         Path socket = Files.createTempDirectory("campaign").resolve("socket");
         try {
             long index = BackupCall.run(node, storageRoot, socket, backups.resolve(BACKUP_NAME), isLocal, WAIT);
-            ledger.views.add(new View("backup of " + id, index, digests(backups.resolve(BACKUP_NAME)), wanted));
+            ledger.views.add(
+                    new View("backup of " + id, history(), index, digests(backups.resolve(BACKUP_NAME)), wanted));
             return "index " + index;
         } catch (BackupCall.Rejected e) {
             return e.getMessage();

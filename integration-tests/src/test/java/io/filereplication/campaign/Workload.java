@@ -190,7 +190,8 @@ final class Workload {
         return committed.handle((entries, failure) -> {
             // The node of a killed process lives on for a moment, but its clients would hear nothing.
             Outcome outcome = isEnded ? Outcome.UNKNOWN : outcome(failure);
-            ledger.calls.add(new Call(id, new Change(digests, deletes, expected), outcome, begin, ledger.now()));
+            ledger.calls.add(new Call(
+                    id, views.history(), new Change(digests, deletes, expected), outcome, begin, ledger.now()));
             if (outcome == Outcome.DONE) {
                 shared.acknowledged.incrementAndGet();
             }
@@ -216,7 +217,7 @@ final class Workload {
         return files.awaitCurrent().whenComplete((current, failure) -> {
             if (failure == null) {
                 Read read = new Read(path, Optional.ofNullable(files.get(path)));
-                ledger.calls.add(new Call(id, read, Outcome.DONE, begin, ledger.now()));
+                ledger.calls.add(new Call(id, views.history(), read, Outcome.DONE, begin, ledger.now()));
             }
             pending.decrementAndGet();
         });
