@@ -38,8 +38,10 @@ class OperatorCampaignIT {
         long first = Long.getLong("campaign.first", System.currentTimeMillis() / 1000);
         long seeds = Long.getLong("campaign.seeds", Long.MAX_VALUE);
         int threads = Integer.getInteger("campaign.threads", 2);
-        Settings settings =
-                new Settings(ROUNDS, Duration.ofMillis(400), Duration.ofSeconds(Long.getLong("campaign.bound", 120)));
+        Settings settings = new Settings(
+                Integer.getInteger("campaign.rounds", ROUNDS),
+                Duration.ofMillis(400),
+                Duration.ofSeconds(Long.getLong("campaign.bound", 120)));
         AtomicLong begun = new AtomicLong();
         Queue<Throwable> failures = new ConcurrentLinkedQueue<>();
         Callable<Void> worker = () -> {
