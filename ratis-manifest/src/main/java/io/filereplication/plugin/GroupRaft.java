@@ -89,7 +89,8 @@ final class GroupRaft {
                 self, process, manifest, client, scheduler, node.settings().writer());
         joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
         report = new MembershipReport(participation, joining, members, manifest);
-        health = new RaftHealth(settings.group(), context.server()::started, report::exclusion, context.scheduler());
+        health = new RaftHealth(
+                settings.group(), context.server()::started, report::exclusion, this::isJoining, context.scheduler());
     }
 
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
@@ -157,6 +158,10 @@ final class GroupRaft {
         } else if (participation.removedBy().isPresent() && !isCurrent()) {
             joining.rejoin();
         }
+    }
+
+    private boolean isJoining() {
+        return joining != null && joining.problem().isPresent();
     }
 
     boolean hasLostLog() {

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
@@ -38,17 +39,21 @@ public final class RaftHealth {
     private final AtomicReference<@Nullable Throwable> logFailure = new AtomicReference<>();
     private final AtomicLong leaderHeardNanos;
     private final Supplier<Optional<String>> exclusion;
+    private final BooleanSupplier isJoining;
 
     /**
      * @param server returns null until the server runs
      * @param exclusion returns the reason why the group sends this node no entries, with the way out
+     * @param isJoining true while this node requests to be added to the group
      */
     public RaftHealth(
             RaftGroupId group,
             Supplier<@Nullable RaftServer> server,
             Supplier<Optional<String>> exclusion,
+            BooleanSupplier isJoining,
             Ticker time) {
         this.exclusion = exclusion;
+        this.isJoining = isJoining;
         this.group = group;
         this.server = server;
         this.time = time;
@@ -70,6 +75,11 @@ public final class RaftHealth {
 
     /** The most serious current problem. */
     public Optional<Problem> problem() {
+        // A removed member that joins again still has an election timer. Ratis closes the group if that timer fires.
+        if (isJoining.getAsBoolean() && isGroupClosed()) {
+            return needsRestart("Ratis has closed the group before this node was a member of it."
+                    + " Restart this node, and it goes on joining");
+        }
         Optional<String> excluded = exclusion.get();
         if (excluded.isPresent()) {
             return Optional.of(new Problem(excluded.get(), false));
@@ -94,6 +104,15 @@ public final class RaftHealth {
         return problemOfGroup(running);
     }
 
+    private boolean isGroupClosed() {
+        RaftServer running = server.get();
+        try {
+            return running != null && !running.getDivision(group).getInfo().isAlive();
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     private Optional<Problem> problemOfGroup(RaftServer running) {
         RaftServer.Division division;
         try {
@@ -107,7 +126,8 @@ public final class RaftHealth {
                     ? needsRestart(
                             "Ratis has closed the group after a failure, or because the group has removed this node: see the log of this process, then restart this node")
                     : Optional.of(new Problem(
-                            "This node is not a member any more: stop it, or add it again with 'member add'", false));
+                            "This node is not a member any more: stop it, or restart it and add it again with 'member add'",
+                            false));
         }
         Duration silence = leaderSilence(division.getInfo());
         return silence.compareTo(MAX_LEADERLESS) < 0

@@ -302,4 +302,21 @@ class DamagedLogNodeTest {
         await().atMost(LIMIT).until(() -> !Files.exists(directory.resolve("3/raft/joining")));
         assertThat(nodes.get(3).group().members().here().members()).hasSize(3);
     }
+
+    @Test
+    void aJoiningNodeWhoseGroupRatisHasClosedAsksForARestart() throws Exception {
+        stop(3);
+        nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);
+        stop(1);
+        stop(2);
+        Files.createFile(directory.resolve("3/raft/joining"));
+        start(3, settings(3).setJoining(true));
+        awaitProblem(3, "waits until the group adds it");
+
+        FileReplicationNode joining = nodes.get(3);
+        joining.server().getDivision(joining.group().id()).close();
+
+        awaitProblem(3, "Restart this node, and it goes on joining");
+        assertThat(joining.group().raftProblem().orElseThrow().needsRestart()).isTrue();
+    }
 }

@@ -43,7 +43,7 @@ class RaftHealthTest {
         default -> throw new UnsupportedOperationException(method);
     });
     private final RaftHealth health =
-            new RaftHealth(RaftGroupId.randomId(), () -> server, Optional::empty, () -> nanos);
+            new RaftHealth(RaftGroupId.randomId(), () -> server, Optional::empty, () -> false, () -> nanos);
 
     private static <T> T fake(Class<T> type, Function<String, @Nullable Object> answers) {
         return type.cast(Proxy.newProxyInstance(
