@@ -44,6 +44,14 @@ public interface PartialFile extends AutoCloseable {
     /** Shortens the file to {@code length} bytes, at most {@link #length()}. */
     void truncate(long length) throws StorageException;
 
+    /** Throws an {@link IllegalArgumentException} unless the file has its full length, and {@code found} are the digests of its entry. */
+    default void requireComplete(PrefixDigests found) {
+        if (!entry().hasContent(found.whole(), found.sizeBytes()) || length() != found.sizeBytes()) {
+            throw new IllegalArgumentException(
+                    this + " with " + length() + " bytes and digest " + found.whole() + " is not " + entry());
+        }
+    }
+
     /** Deletes the bytes and closes the file. */
     void discard() throws StorageException;
 

@@ -12,11 +12,11 @@ import org.jspecify.annotations.Nullable;
  * A partial file that reports received bytes as they are appended, so that the metrics show the progress of a long
  * fetch.
  */
-public final class MeteredFile implements PartialFile {
+final class MeteredFile implements PartialFile {
     private final PartialFile file;
     private final LongConsumer onAppended;
 
-    public MeteredFile(PartialFile file, LongConsumer onAppended) {
+    MeteredFile(PartialFile file, LongConsumer onAppended) {
         this.file = file;
         this.onAppended = onAppended;
     }

@@ -4,18 +4,16 @@ import io.filereplication.FileEntry;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
-import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.MeteredFile;
+import io.filereplication.fetch.ResumableFile;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
-import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.Deque;
@@ -23,6 +21,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -37,7 +36,6 @@ import org.slf4j.LoggerFactory;
  */
 final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
-    private static final int READ_BYTES = 256 * 1024;
 
     /** The result of an attempt. */
     enum Verdict {
@@ -83,10 +81,7 @@ final class PullAttempt {
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
     private int peerIndex;
-    private @Nullable PartialFile partial;
-    /** The hash state over the bytes of {@link #partial}. */
-    private @Nullable PrefixHasher hasher;
-
+    private @Nullable ResumableFile file;
     private @Nullable PrefixDigests digests;
     private @Nullable Verdict verdict;
     private String reason = "not begun";
@@ -130,7 +125,8 @@ final class PullAttempt {
     /** Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
     void openPartial() throws InterruptedException {
         try {
-            partial = context.files().receive(entry);
+            PartialFile partial = context.files().receive(entry);
+            file = new ResumableFile(partial);
             PrefixDigests known = partial.digests();
             if (known == null) {
                 resume();
@@ -143,59 +139,18 @@ final class PullAttempt {
     }
 
     private void resume() throws StorageException, InterruptedException {
-        long size = entry.sizeBytes();
-        long length = partial().length();
-        long useful = length > size ? 0 : length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
-        if (useful < length) {
-            partial().truncate(useful);
-        }
-        hasher = new PrefixHasher();
-        if (useful > 0) {
-            hash(useful);
-        }
-        if (hasEnded() || useful < size) {
+        long begun = context.scheduler().nanoTime();
+        OptionalLong hashed = file().resume(() -> pull.cancelled);
+        if (hashed.isEmpty()) {
+            end(Verdict.STOPPED, "cancelled while its partial file was hashed");
             return;
         }
-        if (isComplete()) {
-            context.counters().resumed(size);
-            endComplete(hasher().digests());
-        } else {
-            startFromZero(); // the file has its full size but the wrong content, so no prefix can be trusted
+        if (hashed.getAsLong() > 0) {
+            context.counters().time(begun, (timings, took) -> timings.verified(hashed.getAsLong(), took));
         }
-    }
-
-    private void hash(long length) throws StorageException, InterruptedException {
-        long begun = context.scheduler().nanoTime();
-        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, length));
-        while (hasher().position() < length) {
-            if (Thread.interrupted()) {
-                throw new InterruptedException("interrupted while a partial file was hashed");
-            }
-            if (pull.cancelled) {
-                end(Verdict.STOPPED, "cancelled while its partial file was hashed");
-                return;
-            }
-            buffer.clear().limit((int) Math.min(buffer.capacity(), length - hasher().position()));
-            if (partial().read(buffer, hasher().position()) < 0) {
-                startFromZero();
-                return;
-            }
-            hasher().update(buffer.flip());
-        }
-        context.counters().time(begun, (timings, took) -> timings.verified(length, took));
-    }
-
-    private boolean isComplete() {
-        return hasher().position() == entry.sizeBytes()
-                && hasher().digestSoFar().equals(entry.sha256());
-    }
-
-    private void startFromZero() {
-        try {
-            partial().truncate(0);
-            hasher = new PrefixHasher();
-        } catch (StorageException e) {
-            diskFailed(e);
+        if (file().isComplete()) {
+            context.counters().resumed(entry.sizeBytes());
+            endComplete(file().digests());
         }
     }
 
@@ -248,9 +203,8 @@ final class PullAttempt {
     private static void fetch(Context context, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
         List<FetchItem> items = new ArrayList<>(attempts.size());
         for (PullAttempt attempt : attempts) {
-            PartialFile metered = new MeteredFile(
-                    attempt.partial(), bytes -> context.counters().bytesFrom(peer, bytes));
-            items.add(new FetchItem(attempt.entry, metered, attempt.hasher(), () -> attempt.pull.cancelled));
+            items.add(attempt.file()
+                    .item(bytes -> context.counters().bytesFrom(peer, bytes), () -> attempt.pull.cancelled));
         }
         long[] offsets = items.stream().mapToLong(FetchItem::offset).toArray();
         long begun = context.scheduler().nanoTime();
@@ -280,9 +234,9 @@ final class PullAttempt {
                 case CHECKSUM_MISMATCH -> mismatch(peer, String.valueOf(why.getMessage()));
                 default -> peerFailed(peer, why.kind());
             }
-        } else if (isComplete()) {
+        } else if (file().isComplete()) {
             context.counters().fileFrom(peer);
-            endComplete(hasher().digests());
+            endComplete(file().digests());
         } else {
             mismatch(peer, "the checksum of the whole file is wrong");
         }
@@ -291,19 +245,19 @@ final class PullAttempt {
     private void peerFailed(NodeId peer, FetchException.Kind kind) {
         context.counters().failureOf(peer, kind);
         boolean isRepeated = peerFailures.put(peer, kind) == kind;
-        if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
-            // A peer may reject a resume offset, but has no reason to reject offset 0.
-            startFromZero();
-            return;
-        }
         if (kind == FetchException.Kind.FILE_NOT_ON_PEER) {
             pull.withoutFile.add(peer);
         }
-        peerIndex++;
-        // The next peer can only resume after a complete chunk that was both written and hashed.
-        long hashed = hasher().position();
-        if (hashed != partial().length() || hashed % PrefixDigests.CHUNK_BYTES != 0) {
-            startFromZero();
+        try {
+            if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
+                // A peer may reject a resume offset, but has no reason to reject offset 0.
+                file().restart();
+            } else {
+                peerIndex++;
+                file().restartUnlessResumable();
+            }
+        } catch (StorageException e) {
+            diskFailed(e);
         }
     }
 
@@ -358,22 +312,22 @@ final class PullAttempt {
 
     /** The file, if the verdict is {@link Verdict#COMPLETE}. */
     LocalFiles.Whole complete() {
-        return new LocalFiles.Whole(partial(), Objects.requireNonNull(digests, "not verified"));
+        return new LocalFiles.Whole(file().partial(), Objects.requireNonNull(digests, "not verified"));
     }
 
     /** Closes the partial file. Its bytes stay for the next attempt. */
     void closePartial() {
-        if (partial != null) {
-            partial.close();
-            partial = null;
+        if (file != null) {
+            file.partial().close();
+            file = null;
         }
     }
 
     /** Deletes the partial file. If that fails, the next scan tries again. */
     void discardPartial() {
         try {
-            if (partial != null) {
-                partial.discard();
+            if (file != null) {
+                file.partial().discard();
             }
         } catch (StorageException e) {
             context.log()
@@ -384,11 +338,7 @@ final class PullAttempt {
         }
     }
 
-    private PartialFile partial() {
-        return Objects.requireNonNull(partial, "not open");
-    }
-
-    private PrefixHasher hasher() {
-        return Objects.requireNonNull(hasher, "not hashed");
+    private ResumableFile file() {
+        return Objects.requireNonNull(file, "not open");
     }
 }

@@ -6,18 +6,16 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
-import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.PartialFiles;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.snapshot.ContentFiles.Pin;
-import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 
 /** The files that a {@link SnapshotStore} is receiving, in {@code partial/}. Thread-safe. */
 final class ArrivingFiles {
@@ -25,7 +23,7 @@ final class ArrivingFiles {
 
     private final Disk disk;
     private final SpaceReservations reservations;
-    private final Writeback writeback;
+    private final PartialFiles partials;
     private final ContentFiles contents;
 
     // Everything below is guarded by this.
@@ -39,7 +37,10 @@ final class ArrivingFiles {
             throws StorageException {
         this.disk = disk;
         this.reservations = reservations;
-        this.writeback = writeback;
+        this.partials = new PartialFiles(
+                disk,
+                writeback,
+                e -> contents.failure("cannot delete a partial file of a snapshot: {}", e.getMessage()));
         this.contents = contents;
         this.reserved = reservations.reserve(0);
     }
@@ -104,9 +105,10 @@ final class ArrivingFiles {
         if (!begin(file.sha256())) {
             throw new StorageException(StorageException.Kind.BUSY, file.path() + " is being received already");
         }
-        Arriving opened = null;
+        PartialFile opened = null;
         try {
-            opened = new Arriving(file);
+            String name = file.sha256().hex();
+            opened = partials.open(file, name, takeSpace(partials.missingBytes(file, name)), () -> end(file.sha256()));
             return opened;
         } finally {
             if (opened == null) {
@@ -115,138 +117,36 @@ final class ArrivingFiles {
         }
     }
 
-    /** See {@link SnapshotStore#finish}. The pin gets the content. */
-    void finish(PartialFile file, PrefixDigests digests, Pin pin) throws StorageException {
-        if (!(file instanceof Arriving arriving)) {
-            throw new IllegalArgumentException(file + " is not from this store");
+    /** Takes the space of one file from that of the snapshot, and reserves the rest. */
+    private SpaceReservations.Reservation takeSpace(long bytes) throws StorageException {
+        SpaceReservations.Reservation space;
+        synchronized (this) {
+            space = reserved.split(bytes);
         }
+        boolean isReserved = false;
         try {
-            arriving.finish(digests, pin);
+            space.require(bytes);
+            isReserved = true;
+            return space;
         } finally {
-            arriving.close();
+            if (!isReserved) {
+                space.close();
+            }
         }
     }
 
-    private final class Arriving implements PartialFile {
-        private final FileEntry entry;
-        private final String name;
-        private final Disk.Writer out;
-        private final SpaceReservations.Reservation space;
-        private boolean isAdded;
-        private boolean isOpen = true;
-
-        Arriving(FileEntry entry) throws StorageException {
-            this.entry = entry;
-            this.name = Names.inPartial(entry.sha256().hex());
-            Seen seen = disk.stat(name);
-            long here = seen == null ? 0 : seen.stamp().sizeBytes();
-            long usable = here > entry.sizeBytes() ? 0 : here;
-            long missing = entry.sizeBytes() - usable;
-            synchronized (ArrivingFiles.this) {
-                this.space = reserved.split(missing);
-            }
-            Disk.Writer opened = null;
-            boolean isReady = false;
-            try {
-                space.require(missing);
-                opened = writeback.write(name);
-                if (usable < here) {
-                    opened.truncate(0);
-                }
-                isReady = true;
-            } finally {
-                if (!isReady) {
-                    space.close();
-                    if (opened != null) {
-                        opened.close();
-                    }
-                }
-            }
-            this.out = opened;
+    /** See {@link SnapshotStore#finish}. The pin gets the content. */
+    void finish(PartialFile file, PrefixDigests digests, Pin pin) throws StorageException {
+        if (!(file instanceof PartialFiles.Open arriving)) {
+            throw new IllegalArgumentException(file + " is not from this store");
         }
-
-        @Override
-        public FileEntry entry() {
-            return entry;
-        }
-
-        @Override
-        public @Nullable PrefixDigests digests() {
-            return null;
-        }
-
-        private Disk.Writer out() {
-            if (!isOpen) {
-                throw new IllegalStateException(this + " is closed");
-            }
-            return out;
-        }
-
-        @Override
-        public long length() {
-            return out().length();
-        }
-
-        @Override
-        public int read(ByteBuffer target, long position) throws StorageException {
-            return out().read(target, position);
-        }
-
-        @Override
-        public void append(ByteBuffer... bytes) throws StorageException {
-            space.use(PartialFile.remaining(bytes));
-            out().append(bytes);
-        }
-
-        @Override
-        public void truncate(long length) throws StorageException {
-            out().truncate(length);
-        }
-
-        private void finish(PrefixDigests found, Pin pin) throws StorageException {
-
-            if (!entry.hasContent(found.whole(), found.sizeBytes()) || length() != found.sizeBytes()) {
-                throw new IllegalArgumentException(
-                        this + " with " + length() + " bytes and digest " + found.whole() + " is not whole");
-            }
-            FileStamp stamp = out().sync();
-            var unused = contents.add(name, found, stamp, stamp, pin);
-            isAdded = true;
-        }
-
-        @Override
-        public void discard() throws StorageException {
-            try {
-                if (isOpen) {
-                    truncate(0);
-                }
-            } finally {
-                close();
-            }
-        }
-
-        /** Deletes an empty file. */
-        @Override
-        public void close() {
-            if (!isOpen) {
-                return;
-            }
-            isOpen = false;
-            try {
-                out.close();
-                if (!isAdded && out.length() == 0) {
-                    disk.delete(name);
-                }
-            } catch (StorageException e) {
-                contents.failure("cannot delete a partial file of a snapshot: {}", e.getMessage());
-            }
-            space.close();
-            end(entry.sha256());
-        }
-
-        @Override
-        public String toString() {
-            return "partial " + entry.path();
+        try {
+            String name = Names.inPartial(file.entry().sha256().hex());
+            arriving.commit(digests, stamp -> {
+                var unused = contents.add(name, digests, stamp, stamp, pin);
+            });
+        } finally {
+            arriving.close();
         }
     }
 }

@@ -2,20 +2,16 @@ package io.filereplication.snapshot;
 
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
-import io.filereplication.PrefixDigests;
-import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
-import io.filereplication.disk.PartialFile;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.MeteredFile;
+import io.filereplication.fetch.ResumableFile;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
-import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -43,8 +39,6 @@ final class Attempt {
     private static final Logger LOG = LoggerFactory.getLogger(Attempt.class);
     /** Maximum size of the small files in one exchange. */
     private static final long BATCH_BYTES = 16 << 20;
-
-    private static final int READ_BYTES = 256 << 10;
 
     private final SnapshotOffer offer;
     private final SnapshotStore store;
@@ -255,31 +249,20 @@ final class Attempt {
 
     // One job.
 
-    /** A file that is being received. */
-    private static final class Item {
-        final PartialFile file;
-        PrefixHasher hasher = new PrefixHasher();
-
-        Item(PartialFile file) {
-            this.file = file;
-        }
-
-        boolean isComplete() {
-            return hasher.digestSoFar().equals(file.entry().sha256());
-        }
-    }
-
     /** Fetches these files from one member after another. Returns false if one is still missing. */
     private boolean fetch(List<SnapshotFile> job) throws StorageException, InterruptedException {
-        List<Item> open = new ArrayList<>();
+        List<ResumableFile> open = new ArrayList<>();
         Set<NodeId> tried = new HashSet<>();
         try {
             for (SnapshotFile file : job) {
                 FileEntry entry = file.entry();
                 if (!store.has(entry)) {
-                    Item item = new Item(store.receive(entry));
-                    open.add(item);
-                    resume(item);
+                    ResumableFile arriving = new ResumableFile(store.receive(entry));
+                    open.add(arriving);
+                    if (arriving.resume(this::isCancelled).isEmpty()) {
+                        return false;
+                    }
+                    here.addAndGet(arriving.partial().length());
                 }
             }
             finish(open);
@@ -297,51 +280,19 @@ final class Attempt {
             }
             return open.isEmpty();
         } finally {
-            open.forEach(item -> item.file.close());
+            open.forEach(arriving -> arriving.partial().close());
         }
-    }
-
-    /** Hashes the bytes that an earlier attempt left, up to the last complete chunk. */
-    private void resume(Item item) throws StorageException, InterruptedException {
-
-        long size = item.file.entry().sizeBytes();
-        long length = item.file.length();
-        long useful = length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
-        if (useful < length) {
-            item.file.truncate(useful);
-        }
-        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, useful));
-        while (item.hasher.position() < useful) {
-            if (Thread.interrupted()) {
-                throw new InterruptedException("Interrupted while partial files were hashed");
-            }
-            buffer.clear().limit((int) Math.min(buffer.capacity(), useful - item.hasher.position()));
-            if (isCancelled || item.file.read(buffer, item.hasher.position()) < 0) {
-                break;
-            }
-            item.hasher.update(buffer.flip());
-        }
-        here.addAndGet(useful);
-        boolean isWrong = useful == size ? !item.isComplete() : item.hasher.position() < useful;
-        if (isWrong && !isCancelled) {
-            beginAgain(item);
-        }
-    }
-
-    private void beginAgain(Item item) throws StorageException {
-        here.addAndGet(-item.file.length());
-        item.file.truncate(0);
-        item.hasher = new PrefixHasher();
     }
 
     /** Makes the complete ones of these files durable, and removes them from the list. */
-    private void finish(List<Item> open) throws StorageException {
-        List<Item> complete = open.stream().filter(Item::isComplete).toList();
+    private void finish(List<ResumableFile> open) throws StorageException {
+        List<ResumableFile> complete =
+                open.stream().filter(ResumableFile::isComplete).toList();
         open.removeAll(complete);
         List<StorageException> failures = new ArrayList<>();
-        scheduler.forEach(complete, item -> {
+        scheduler.forEach(complete, arriving -> {
             try {
-                store.finish(item.file, item.hasher.digests());
+                store.finish(arriving.partial(), arriving.digests());
             } catch (StorageException e) {
                 synchronized (failures) {
                     failures.add(e);
@@ -378,14 +329,10 @@ final class Attempt {
         exchanges.computeIfPresent(peer, (same, count) -> count == 1 ? null : count - 1);
     }
 
-    private void exchange(NodeId peer, List<Item> open) throws StorageException, InterruptedException {
+    private void exchange(NodeId peer, List<ResumableFile> open) throws StorageException, InterruptedException {
         List<FetchItem> wanted = new ArrayList<>();
-        for (Item item : open) {
-            PartialFile metered = new MeteredFile(item.file, bytes -> {
-                here.addAndGet(bytes);
-                received.addAndGet(bytes);
-            });
-            wanted.add(new FetchItem(item.file.entry(), metered, item.hasher, this::isStopped));
+        for (ResumableFile arriving : open) {
+            wanted.add(arriving.item(this::countReceived, this::isStopped));
         }
         List<FetchOutcome> outcomes = fetcher.fetch(peer, wanted);
         for (int i = 0; i < outcomes.size(); i++) {
@@ -398,7 +345,13 @@ final class Attempt {
         }
     }
 
-    private void failed(NodeId peer, Item item, FetchException reason) throws StorageException, InterruptedException {
+    private void countReceived(long bytes) {
+        here.addAndGet(bytes);
+        received.addAndGet(bytes);
+    }
+
+    private void failed(NodeId peer, ResumableFile arriving, FetchException reason)
+            throws StorageException, InterruptedException {
         synchronized (this) {
             reasons.put(peer, reason.kind().documentedName().replace('_', ' '));
             switch (reason.kind()) {
@@ -406,16 +359,16 @@ final class Attempt {
                 default -> {}
             }
         }
-        LOG.debug("{} did not send {}", peer, item.file.entry(), reason);
-        long position = item.hasher.position();
-        if (reason.kind() == FetchException.Kind.CHECKSUM_MISMATCH
-                || reason.kind() == FetchException.Kind.BAD_OFFSET
-                || position != item.file.length()
-                || position % PrefixDigests.CHUNK_BYTES != 0) {
-            beginAgain(item);
+        LOG.debug("{} did not send {}", peer, arriving.partial().entry(), reason);
+        long before = arriving.partial().length();
+        if (reason.kind() == FetchException.Kind.CHECKSUM_MISMATCH || reason.kind() == FetchException.Kind.BAD_OFFSET) {
+            arriving.restart();
+        } else {
+            arriving.restartUnlessResumable();
         }
+        here.addAndGet(arriving.partial().length() - before);
         if (reason.kind() == FetchException.Kind.CHECKSUM_MISMATCH) {
-            fetcher.reportMismatch(peer, item.file.entry());
+            fetcher.reportMismatch(peer, arriving.partial().entry());
         }
     }
 }

@@ -5,22 +5,20 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
-import io.filereplication.disk.Disk.Seen;
-import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.SpaceReservations;
+import io.filereplication.disk.PartialFiles;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Writes files from peers to {@code partial/}. Thread-safe. */
+/** Receives files from peers, and turns the complete ones into kept files. Thread-safe. */
 final class Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(Receiver.class);
 
@@ -30,6 +28,7 @@ final class Receiver {
     private final DigestStore digests;
     private final Collector collector;
     private final Contents contents;
+    private final PartialFiles partials;
 
     Receiver(StoreParts parts, Contents contents) {
         this.parts = parts;
@@ -38,6 +37,8 @@ final class Receiver {
         this.digests = parts.digests();
         this.collector = parts.collector();
         this.contents = contents;
+        this.partials = new PartialFiles(
+                disk, parts.writeback(), e -> parts.log().failure(LOG, "cannot delete an empty partial file", e));
     }
 
     /** See {@link LocalFiles#receive}. */
@@ -46,116 +47,129 @@ final class Receiver {
         if (!collector.begin(name)) {
             throw new StorageException(StorageException.Kind.BUSY, entry.version() + " is being received already");
         }
-        ReceivedFile file = null;
+        PartialFile file = null;
         try {
-            file = new ReceivedFile(entry, name);
-            file.open();
+            file = keptCopy(entry, name);
+            if (file == null) {
+                // Reserve first, so that a rejected file leaves no trace.
+                file = partials.open(
+                        entry, name, parts.reserve(bytesToReserve(entry, name)), () -> collector.written(name));
+            }
             return file;
         } finally {
-            if (file == null || !file.isOpen) {
+            if (file == null) {
                 collector.written(name);
             }
         }
     }
 
+    /** Returns the kept file with this content, or null if there is none or it is corrupt. */
+    private @Nullable KeptCopy keptCopy(FileEntry entry, String name) throws StorageException {
+        Kept found = kept.use(name);
+        if (found == null) {
+            return null;
+        }
+        PrefixDigests content = null;
+        try {
+            content = contents.digestsOf(found, entry.path(), entry.sha256());
+            return content == null ? null : new KeptCopy(entry, found, content);
+        } finally {
+            if (content == null) {
+                kept.release(found);
+            }
+        }
+    }
+
+    /** Skips the stat for small files, because reserving too much for a moment is cheaper. */
+    private long bytesToReserve(FileEntry entry, String name) throws StorageException {
+        return entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? entry.sizeBytes() : partials.missingBytes(entry, name);
+    }
+
     /** See {@link LocalFiles#keep}. */
     List<Optional<StorageException>> keep(List<Whole> files) {
+        List<Keeping> all = new ArrayList<>(files.size());
         try {
-            List<Keeping> all = files.stream().map(Keeping::new).toList();
+            files.forEach(file -> all.add(new Keeping(file)));
             parts.host().scheduler().forEach(all, Keeping::keep);
             return all.stream().map(file -> file.failure).toList();
         } finally {
+            all.forEach(Keeping::release);
             files.forEach(file -> file.file().close());
         }
     }
 
     /** A complete file that is being made durable. */
-    private static final class Keeping {
-        private final ReceivedFile file;
+    private final class Keeping {
+        private final PartialFile file;
         private final PrefixDigests content;
+        /** The new kept file, which is in use until {@link #release}. */
+        private @Nullable Kept added;
+
         private Optional<StorageException> failure = Optional.empty();
 
         Keeping(Whole whole) {
-            if (!(whole.file() instanceof ReceivedFile receiving) || !receiving.isOpen()) {
-                throw new IllegalArgumentException(whole.file() + " is not open here");
-            }
-            if (!receiving
-                            .entry()
-                            .hasContent(whole.digests().whole(), whole.digests().sizeBytes())
-                    || receiving.length() != whole.digests().sizeBytes()) {
-                throw new IllegalArgumentException(receiving + " with " + receiving.length() + " bytes and digest "
-                        + whole.digests().whole() + " is not " + receiving.entry());
-            }
-            this.file = receiving;
+            this.file = whole.file();
             this.content = whole.digests();
+            boolean isOpen = file instanceof KeptCopy copy
+                    ? copy.isOpen
+                    : file instanceof PartialFiles.Open open && open.isOpen();
+            if (!isOpen) {
+                throw new IllegalArgumentException(file + " is not open here");
+            }
+            file.requireComplete(content);
         }
 
         void keep() {
             try {
-                file.keep(content);
+                if (file instanceof KeptCopy copy) {
+                    copy.requireTrusted();
+                } else {
+                    add((PartialFiles.Open) file);
+                }
             } catch (StorageException e) {
                 failure = Optional.of(e);
             }
         }
+
+        /** Turns the verified bytes into a kept file. Deletes them if that fails. */
+        private void add(PartialFiles.Open partial) throws StorageException {
+            String name = Names.of(partial.entry());
+            try {
+                partial.commit(content, stamp -> {
+                    digests.save(content);
+                    added = kept.add(name, name, partial.entry().path(), stamp);
+                });
+            } catch (StorageException e) {
+                disk.deleteAfter(e, Names.inPartial(name));
+                throw e;
+            }
+        }
+
+        void release() {
+            if (added != null) {
+                kept.release(added);
+            }
+        }
     }
 
-    /** A file that is being received from a peer. */
-    final class ReceivedFile implements PartialFile {
+    /** Takes the place of a partial file if the content is already kept, so that nothing is fetched. */
+    private final class KeptCopy implements PartialFile {
         private final FileEntry entry;
-        private final String name;
-        /** The kept file, once the file is complete. */
-        private @Nullable Kept whole;
+        private final Kept file;
+        private final PrefixDigests content;
+        private boolean isOpen = true;
 
-        private @Nullable PrefixDigests wholeDigests;
-        private Disk.@Nullable Writer out;
-        private SpaceReservations.@Nullable Reservation reserved;
-        private boolean isOpen;
-
-        ReceivedFile(FileEntry entry, String name) {
+        KeptCopy(FileEntry entry, Kept file, PrefixDigests content) {
             this.entry = entry;
-            this.name = name;
+            this.file = file;
+            this.content = content;
         }
 
-        void open() throws StorageException {
-            Kept found = kept.use(name);
-            if (found != null) {
-                try {
-                    wholeDigests = contents.digestsOf(found, entry.path(), entry.sha256());
-                } finally {
-                    if (wholeDigests == null) {
-                        kept.release(found);
-                    }
-                }
-                whole = wholeDigests == null ? null : found;
+        void requireTrusted() throws StorageException {
+            if (file.stamp() == null) {
+                throw new StorageException(
+                        "The kept copy of " + entry.version() + " may be corrupt and will be hashed again");
             }
-            if (whole == null) {
-                // Reserve first, so that a rejected file leaves no trace.
-                SpaceReservations.Reservation reservation = parts.reserve(missingBytes());
-                try {
-                    out = parts.writeback().write(Names.inPartial(name));
-                    if (out.length() > entry.sizeBytes()) {
-                        out.truncate(0);
-                    }
-                    reserved = reservation;
-                } finally {
-                    if (reserved == null) {
-                        reservation.close();
-                        closeFile();
-                    }
-                }
-            }
-            isOpen = true;
-        }
-
-        /** Returns the bytes to reserve. Skips the stat for small files, because reserving too much for a moment is cheaper. */
-        private long missingBytes() throws StorageException {
-            Seen seen = entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? null : disk.stat(Names.inPartial(name));
-            long here = seen == null ? 0 : seen.stamp().sizeBytes();
-            return here > entry.sizeBytes() ? entry.sizeBytes() : entry.sizeBytes() - here;
-        }
-
-        boolean isOpen() {
-            return isOpen;
         }
 
         @Override
@@ -164,107 +178,52 @@ final class Receiver {
         }
 
         @Override
-        public @Nullable PrefixDigests digests() {
-            return wholeDigests;
-        }
-
-        private Disk.Writer out() {
-            if (!isOpen) {
-                throw new IllegalStateException(this + " is closed");
-            }
-            return Objects.requireNonNull(out, "the file is whole");
+        public PrefixDigests digests() {
+            return content;
         }
 
         @Override
         public long length() {
-            return whole == null ? out().length() : entry.sizeBytes();
+            return entry.sizeBytes();
         }
 
         @Override
-        public int read(ByteBuffer target, long position) throws StorageException {
-            return out().read(target, position);
+        public int read(ByteBuffer target, long position) {
+            throw alreadyComplete();
         }
 
         @Override
-        public void append(ByteBuffer... bytes) throws StorageException {
-            Objects.requireNonNull(reserved, "reserved").use(PartialFile.remaining(bytes));
-            out().append(bytes);
+        public void append(ByteBuffer... bytes) {
+            throw alreadyComplete();
         }
 
         @Override
-        public void truncate(long length) throws StorageException {
-            out().truncate(length);
+        public void truncate(long length) {
+            throw alreadyComplete();
         }
 
-        /** Turns the verified bytes into a kept file. Deletes them if they cannot be made durable. */
-        private void keep(PrefixDigests found) throws StorageException {
-            Kept known = whole;
-            if (known != null && known.stamp() == null) {
-                throw new StorageException(
-                        "The kept copy of " + entry.version() + " may be corrupt and will be hashed again");
-            }
-            if (known != null) {
-                return;
-            }
-            try (Disk.Writer written = out()) {
-                FileStamp stamp = written.sync();
-                digests.save(found);
-                whole = kept.add(name, name, entry.path(), stamp);
-                wholeDigests = found;
-            } catch (StorageException e) {
-                disk.deleteAfter(e, Names.inPartial(name));
-                throw e;
-            }
+        private IllegalStateException alreadyComplete() {
+            return new IllegalStateException(this + " is already complete");
         }
 
+        /** Only the collector deletes a kept file. */
         @Override
-        public void discard() throws StorageException {
-            if (isOpen) {
-                try {
-                    if (whole == null) {
-                        out().close();
-                        disk.delete(Names.inPartial(name));
-                    }
-                } finally {
-                    close();
-                }
-            }
+        public void discard() {
+            close();
         }
 
         @Override
         public void close() {
-            if (!isOpen) {
-                return;
-            }
-            isOpen = false;
-            closeFile();
-            if (reserved != null) {
-                reserved.close();
-            }
-            if (whole != null) {
-                kept.release(whole);
-            }
-            collector.written(name);
-        }
-
-        /** Closes the partial file. Deletes an empty one: no later attempt needs it. */
-        private void closeFile() {
-            if (out == null) {
-                return;
-            }
-            out.close();
-            if (out.length() == 0 && whole == null) {
-                try {
-                    disk.delete(Names.inPartial(name));
-                } catch (StorageException e) {
-                    parts.log().failure(LOG, "cannot delete an empty partial file", e);
-                }
+            if (isOpen) {
+                isOpen = false;
+                kept.release(file);
+                collector.written(Names.of(entry));
             }
         }
 
         @Override
         public String toString() {
-            return "partial " + entry.version();
+            return "the kept copy of " + entry.version();
         }
     }
 }

@@ -1,0 +1,180 @@
+package io.filereplication.disk;
+
+import io.filereplication.FileEntry;
+import io.filereplication.PrefixDigests;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk.Seen;
+import io.filereplication.disk.SpaceReservations.Reservation;
+import java.nio.ByteBuffer;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Writes received files to {@code partial/}. Names are relative to that directory. The caller ensures that a name is not open twice, and is
+ * not collected while it is open.
+ *
+ * <p>Thread-safe.
+ */
+public final class PartialFiles {
+    private final Disk disk;
+    private final Writeback writeback;
+    private final Consumer<StorageException> onUndeleted;
+
+    /** {@code onUndeleted} gets the failure if an empty file cannot be deleted when it is closed. */
+    public PartialFiles(Disk disk, Writeback writeback, Consumer<StorageException> onUndeleted) {
+        this.disk = disk;
+        this.writeback = writeback;
+        this.onUndeleted = onUndeleted;
+    }
+
+    /** The number of bytes that earlier attempts have not received. */
+    public long missingBytes(FileEntry entry, String name) throws StorageException {
+        Seen seen = disk.stat(Names.inPartial(name));
+        long here = seen == null ? 0 : seen.stamp().sizeBytes();
+        return here > entry.sizeBytes() ? entry.sizeBytes() : entry.sizeBytes() - here;
+    }
+
+    /**
+     * Opens or creates a file. Empties a file that is longer than its entry.
+     *
+     * @param space the reservation for the missing bytes. It is released when the file is closed, or if this method throws
+     * @param onClose the last step of closing the file. Does not run if this method throws
+     */
+    public Open open(FileEntry entry, String name, Reservation space, Runnable onClose) throws StorageException {
+        Disk.Writer out = null;
+        Open opened = null;
+        try {
+            out = writeback.write(Names.inPartial(name));
+            if (out.length() > entry.sizeBytes()) {
+                out.truncate(0);
+            }
+            opened = new Open(entry, Names.inPartial(name), out, space, onClose);
+            return opened;
+        } finally {
+            if (opened == null) {
+                space.close();
+                if (out != null) {
+                    out.close();
+                }
+            }
+        }
+    }
+
+    /** The place of complete files. */
+    @FunctionalInterface
+    public interface Destination {
+        /** Renames a durable file, which has the attributes {@code stamp}, out of {@code partial/}. */
+        void add(FileStamp stamp) throws StorageException;
+    }
+
+    /** An open file in {@code partial/}. */
+    public final class Open implements PartialFile {
+        private final FileEntry entry;
+        private final String path;
+        private final Disk.Writer out;
+        private final Reservation space;
+        private final Runnable onClose;
+        private boolean isCommitted;
+        private boolean isOpen = true;
+
+        private Open(FileEntry entry, String path, Disk.Writer out, Reservation space, Runnable onClose) {
+            this.entry = entry;
+            this.path = path;
+            this.out = out;
+            this.space = space;
+            this.onClose = onClose;
+        }
+
+        public boolean isOpen() {
+            return isOpen;
+        }
+
+        private Disk.Writer out() {
+            if (!isOpen) {
+                throw new IllegalStateException(this + " is closed");
+            }
+            return out;
+        }
+
+        @Override
+        public FileEntry entry() {
+            return entry;
+        }
+
+        @Override
+        public @Nullable PrefixDigests digests() {
+            return null;
+        }
+
+        @Override
+        public long length() {
+            return out().length();
+        }
+
+        @Override
+        public int read(ByteBuffer target, long position) throws StorageException {
+            return out().read(target, position);
+        }
+
+        @Override
+        public void append(ByteBuffer... parts) throws StorageException {
+            space.use(PartialFile.remaining(parts));
+            out().append(parts);
+        }
+
+        @Override
+        public void truncate(long length) throws StorageException {
+            out().truncate(length);
+        }
+
+        /**
+         * Makes the complete file durable, and hands it to {@code destination}. If the fsync fails, {@link Writeback} deletes the bytes.
+         * Only {@link #close} may follow.
+         *
+         * @param found the digests that were computed from the file's bytes
+         */
+        public void commit(PrefixDigests found, Destination destination) throws StorageException {
+            requireComplete(found);
+            try (Disk.Writer written = out()) {
+                destination.add(written.sync());
+                isCommitted = true;
+            }
+        }
+
+        @Override
+        public void discard() throws StorageException {
+            if (isOpen) {
+                try {
+                    out.close();
+                    disk.delete(path);
+                } finally {
+                    close();
+                }
+            }
+        }
+
+        /** Also deletes an empty file, which no later attempt needs. */
+        @Override
+        public void close() {
+            if (!isOpen) {
+                return;
+            }
+            isOpen = false;
+            out.close();
+            if (!isCommitted && out.length() == 0) {
+                try {
+                    disk.delete(path);
+                } catch (StorageException e) {
+                    onUndeleted.accept(e);
+                }
+            }
+            space.close();
+            onClose.run();
+        }
+
+        @Override
+        public String toString() {
+            return "partial " + entry.version();
+        }
+    }
+}

@@ -1,0 +1,101 @@
+package io.filereplication.fetch;
+
+import io.filereplication.FileEntry;
+import io.filereplication.PrefixDigests;
+import io.filereplication.PrefixHasher;
+import io.filereplication.StorageException;
+import io.filereplication.disk.PartialFile;
+import java.nio.ByteBuffer;
+import java.util.OptionalLong;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongConsumer;
+
+/**
+ * A partial file with the running hash of its bytes, so that a fetch continues where an earlier attempt or another peer stopped. Call
+ * {@link #resume} once, then fetch {@link #item} from one peer after another until {@link #isComplete}.
+ *
+ * <p>Used by one thread at a time. Blocks on the disk. After a {@link StorageException}, only close or discard the partial file.
+ */
+public final class ResumableFile {
+    private static final int READ_BYTES = 256 << 10;
+
+    private final PartialFile partial;
+    private PrefixHasher hasher = new PrefixHasher();
+
+    /** The caller still closes {@code partial}. */
+    public ResumableFile(PartialFile partial) {
+        this.partial = partial;
+    }
+
+    public PartialFile partial() {
+        return partial;
+    }
+
+    /**
+     * Hashes the complete chunks that earlier attempts have left, and drops the bytes after them. A file that has its full size but the
+     * wrong content restarts from zero, because no prefix of it can be trusted.
+     *
+     * @return the number of hashed bytes, or empty if {@code cancelled} returned true. The file cannot be fetched then
+     */
+    public OptionalLong resume(BooleanSupplier cancelled) throws StorageException, InterruptedException {
+        long size = partial.entry().sizeBytes();
+        long length = partial.length();
+        long useful = length > size ? 0 : length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
+        if (useful < length) {
+            partial.truncate(useful);
+        }
+        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, useful));
+        while (hasher.position() < useful) {
+            if (Thread.interrupted()) {
+                throw new InterruptedException("Hashing " + partial + " was interrupted");
+            }
+            if (cancelled.getAsBoolean()) {
+                return OptionalLong.empty();
+            }
+            buffer.clear().limit((int) Math.min(buffer.capacity(), useful - hasher.position()));
+            if (partial.read(buffer, hasher.position()) < 0) {
+                restart();
+                return OptionalLong.of(0);
+            }
+            hasher.update(buffer.flip());
+        }
+        if (useful == size && !isComplete()) {
+            restart();
+        }
+        return OptionalLong.of(useful);
+    }
+
+    /**
+     * The request for the missing bytes.
+     *
+     * @param onAppended gets the number of bytes of each append, so that metrics show the progress of a long fetch
+     */
+    public FetchItem item(LongConsumer onAppended, BooleanSupplier cancelled) {
+        return new FetchItem(partial.entry(), new MeteredFile(partial, onAppended), hasher, cancelled);
+    }
+
+    /** Prepares the next fetch after a failed one. A peer can only continue after a complete chunk that was both written and hashed. */
+    public void restartUnlessResumable() throws StorageException {
+        long hashed = hasher.position();
+        if (hashed != partial.length() || hashed % PrefixDigests.CHUNK_BYTES != 0) {
+            restart();
+        }
+    }
+
+    /** Drops all bytes. */
+    public void restart() throws StorageException {
+        partial.truncate(0);
+        hasher = new PrefixHasher();
+    }
+
+    /** Returns true if the hashed bytes have the size and the digest of the entry. */
+    public boolean isComplete() {
+        FileEntry entry = partial.entry();
+        return entry.hasContent(hasher.digestSoFar(), hasher.position());
+    }
+
+    /** The digests of the hashed bytes. */
+    public PrefixDigests digests() {
+        return hasher.digests();
+    }
+}
