@@ -3,7 +3,7 @@ package io.filereplication;
 /**
  * Callbacks that notify the application of changes to the files on this node.
  *
- * <p><b>Threads:</b> a dedicated thread delivers the events of a group one by one, in order. A callback may block and may call any method
+ * <p><b>Threads:</b> the events of a group arrive one by one, in order, on threads that run only callbacks. A callback may block and may call any method
  * of this library, also {@code put} and {@code close}. The node never waits for a callback. If a callback throws, the exception is logged
  * and the next event follows.
  *

@@ -9,9 +9,10 @@ import java.time.Duration;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -30,6 +31,8 @@ import org.slf4j.LoggerFactory;
 final class BackgroundSnapshot implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(BackgroundSnapshot.class);
     private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
+    /** The thread ends after this time without work, so an idle group has none. */
+    private static final long IDLE_SECONDS = 1;
 
     /** Pause after the first failure. Each further one doubles it. */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
@@ -58,11 +61,12 @@ final class BackgroundSnapshot implements AutoCloseable {
         this.log = log;
         this.files = new SnapshotFiles(this::later, log, disk);
         this.written = written;
-        this.writer = Executors.newSingleThreadExecutor(task -> {
-            Thread thread = new Thread(task, name);
-            thread.setDaemon(true);
-            return thread;
-        });
+        this.writer =
+                new ThreadPoolExecutor(0, 1, IDLE_SECONDS, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), task -> {
+                    Thread thread = new Thread(task, name);
+                    thread.setDaemon(true);
+                    return thread;
+                });
     }
 
     /** The snapshot files. Old ones are also deleted on the writer's thread. */

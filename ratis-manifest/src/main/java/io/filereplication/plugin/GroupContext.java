@@ -6,19 +6,23 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
-import io.filereplication.time.ThreadScheduler;
 import java.security.SecureRandom;
+import java.util.concurrent.Executor;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /** The identity, settings and threads of one group on this node. Each layer of the group is built from this context. */
 final class GroupContext {
+    /** A callback on a future may wait for another future, so many of them must be able to block at once. */
+    private static final int MAX_CONTINUATIONS = 256;
+
     private final SharedParts node;
     private final LocalServer server;
     private final GroupSettings settings;
     private final Closer closer;
     private final GroupId id;
-    private final ApplicationThreads application;
+    private final Executor events;
+    private final Executor continuations;
     private final Scheduler scheduler;
     private final NodeLog log;
     private final SecureRandom random = new SecureRandom();
@@ -29,7 +33,8 @@ final class GroupContext {
         this.settings = settings;
         this.closer = closer;
         id = RaftIds.groupId(settings.group());
-        application = own(new ApplicationThreads(name()));
+        events = node.applicationThreads().newExecutor(name() + "-events", 1);
+        continuations = node.applicationThreads().newExecutor(name() + "-continuations", MAX_CONTINUATIONS);
         scheduler = newScheduler("pull", workers);
         log = NodeLog.of(self(), id, scheduler);
     }
@@ -41,7 +46,7 @@ final class GroupContext {
 
     /** Creates a scheduler that runs at most {@code maxWorkers} tasks at a time, and is closed with the group. */
     Scheduler newScheduler(String purpose, int maxWorkers) {
-        return own(new ThreadScheduler(name() + "-" + purpose, maxWorkers));
+        return own(node.groupThreads().newScheduler(name() + "-" + purpose, maxWorkers));
     }
 
     /** Creates a log with its own rate limit. */
@@ -84,8 +89,14 @@ final class GroupContext {
         return settings;
     }
 
-    ApplicationThreads application() {
-        return application;
+    /** Calls the application's listener, in order. */
+    Executor events() {
+        return events;
+    }
+
+    /** Completes the application's futures and runs their callbacks, also after the group is closed. */
+    Executor continuations() {
+        return continuations;
     }
 
     /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */

@@ -94,7 +94,7 @@ final class GroupFiles {
                 new PullerHost(
                         raft.writer().opened(),
                         settings.events(),
-                        context.application().events(),
+                        context.events(),
                         context.scheduler(),
                         InstantSource.system(),
                         context.random())));
@@ -126,7 +126,7 @@ final class GroupFiles {
                 quorum,
                 settings.copies(),
                 clientScheduler,
-                context.application().continuations(),
+                context.continuations(),
                 InstantSource.system())));
     }
 

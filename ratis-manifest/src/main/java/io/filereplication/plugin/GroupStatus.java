@@ -83,7 +83,7 @@ final class GroupStatus {
                 local::node,
                 local::file,
                 raft.histories().transport(raft.members()::all),
-                context.application().continuations());
+                context.continuations());
     }
 
     private static Reading.Readiness readiness(Puller puller) {

@@ -3,7 +3,9 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.SharedThreads;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.time.WorkerPool;
 import io.filereplication.wire.ClusterSecrets;
 import java.time.Duration;
 import java.util.concurrent.Executor;
@@ -31,6 +33,8 @@ final class SharedParts implements AutoCloseable {
     private final BandwidthLimits<NodeId> outgoing;
     private final ServeCapacity capacity;
     private final ThreadPoolExecutor answering;
+    private final SharedThreads groupThreads;
+    private final WorkerPool applicationThreads;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is refused. */
     SharedParts(
@@ -46,6 +50,8 @@ final class SharedParts implements AutoCloseable {
         this.parameters = parameters;
         this.settings = settings;
         this.secrets = secrets;
+        groupThreads = new SharedThreads(self + "-groups");
+        applicationThreads = new WorkerPool(self + "-callbacks");
         // These threads tell waiting peers that an answer takes time. A peer that does not read can block its thread.
         // So there is one thread for each answer. Idle threads end.
         int answers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
@@ -133,8 +139,19 @@ final class SharedParts implements AutoCloseable {
         return answering;
     }
 
+    /** The threads of all groups' schedulers. They end with the last group. */
+    SharedThreads groupThreads() {
+        return groupThreads;
+    }
+
+    /** The threads that run the application's code. Closing neither interrupts them nor waits for them. */
+    WorkerPool applicationThreads() {
+        return applicationThreads;
+    }
+
     @Override
     public void close() {
+        applicationThreads.releaseIdleWorkers();
         answering.shutdownNow();
         secretsThread.close();
         scheduler.close();

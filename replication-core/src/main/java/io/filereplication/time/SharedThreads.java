@@ -1,17 +1,15 @@
 package io.filereplication.time;
 
 import io.filereplication.time.ThreadScheduler.OwnThreads;
+import io.filereplication.time.WorkerPool.TaskQueue;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
-import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -22,15 +20,13 @@ import org.slf4j.LoggerFactory;
 /**
  * One timer thread and one pool of workers for many {@link Scheduler}s, such as one for each Raft group.
  *
- * <p>Each scheduler has its own queue and its own limit of parallel tasks, and the pool grows up to the sum of these limits. So a
- * scheduler whose tasks block never delays another. A worker is created only if none is idle, and ends after 30 idle seconds. All
- * threads end when the last scheduler is closed.
+ * <p>A scheduler whose tasks block never delays another; see {@link WorkerPool}. That includes scheduled tasks: the timer thread only
+ * passes them to a worker, which runs those of one scheduler in order. All threads end when the last scheduler is closed.
  *
  * <p>Thread-safe.
  */
 public final class SharedThreads {
     private static final Logger LOG = LoggerFactory.getLogger(SharedThreads.class);
-    private static final long IDLE_WORKER_SECONDS = 30;
 
     private final String name;
 
@@ -39,7 +35,7 @@ public final class SharedThreads {
 
     private int openSchedulers;
 
-    /** The threads are daemons with the names {@code name-timer} and {@code name-worker-n}. */
+    /** The threads are daemons with the names {@code name-timer} and {@code name-worker-n}. A busy worker has its scheduler's label. */
     public SharedThreads(String name) {
         this.name = Objects.requireNonNull(name, "name");
     }
@@ -65,19 +61,12 @@ public final class SharedThreads {
     }
 
     private static final class Pool {
-        final OwnThreads threads;
-        final ThreadPoolExecutor workers;
+        final WorkerPool workers;
         final ScheduledThreadPoolExecutor timer;
 
         Pool(String name) {
-            threads = new OwnThreads(name);
-            workers = new ThreadPoolExecutor(
-                    0,
-                    Integer.MAX_VALUE,
-                    IDLE_WORKER_SECONDS,
-                    TimeUnit.SECONDS,
-                    new SynchronousQueue<>(),
-                    threads::newWorker);
+            OwnThreads threads = new OwnThreads(name);
+            workers = new WorkerPool(threads);
             timer = new ScheduledThreadPoolExecutor(1, threads::newTimer, new ThreadPoolExecutor.DiscardPolicy());
             timer.setRemoveOnCancelPolicy(true);
         }
@@ -85,96 +74,70 @@ public final class SharedThreads {
 
     private final class Share implements Scheduler {
         private final String label;
-        private final int maxWorkers;
         private final Pool shared;
+        private final TaskQueue tasks;
+        private final TaskQueue dueTasks;
 
-        // Everything below is guarded by this.
-
-        private final Queue<Runnable> waiting = new ArrayDeque<>();
-        /** Workers that run a task of this scheduler. */
-        private final Set<Thread> busy = new HashSet<>();
-        /** The timer thread, while it runs a task of this scheduler. */
-        private @Nullable Thread busyTimer;
-        /** Workers that were taken from the pool, including those that have not started. */
-        private int workers;
+        /** Scheduled tasks that have not started. Closing cancels them, or the timer would retain their owner. Guarded by this, like the next field. */
+        private final Set<Timed> pending = new HashSet<>();
 
         private boolean isClosed;
 
         Share(String label, int maxWorkers, Pool shared) {
             this.label = label;
-            this.maxWorkers = maxWorkers;
             this.shared = shared;
+            tasks = shared.workers.newQueue(label, maxWorkers);
+            dueTasks = shared.workers.newQueue(label + "-due", 1);
         }
 
         @Override
-        public synchronized void execute(Runnable task) {
+        public void execute(Runnable task) {
+            if (tasks.waitingTasks() >= ThreadScheduler.MAX_WAITING_TASKS) {
+                throw new RejectedExecutionException(
+                        this + ": " + ThreadScheduler.MAX_WAITING_TASKS + " tasks are waiting, which is the limit");
+            }
+            tasks.execute(task);
+        }
+
+        @Override
+        public synchronized Cancellable schedule(Duration delay, Runnable task) {
             Objects.requireNonNull(task, "task");
             if (isClosed) {
-                return;
+                return () -> {};
             }
-            if (waiting.size() >= ThreadScheduler.MAX_WAITING_TASKS) {
-                throw new RejectedExecutionException(
-                        this + ": " + waiting.size() + " tasks are waiting, which is the limit");
+            Timed timed = new Timed(task);
+            timed.future = shared.timer.schedule(
+                    () -> dueTasks.execute(timed), Math.max(0, delay.toNanos()), TimeUnit.NANOSECONDS);
+            pending.add(timed);
+            return timed;
+        }
+
+        private final class Timed implements Runnable, Cancellable {
+            private final Runnable task;
+            /** Guarded by the scheduler. */
+            private @Nullable Future<?> future;
+
+            Timed(Runnable task) {
+                this.task = task;
             }
-            if (workers < maxWorkers) {
-                try {
-                    shared.workers.execute(this::work);
-                } catch (OutOfMemoryError e) {
-                    // Usually the process cannot create another thread. Callers expect a rejection, not an Error.
-                    throw new RejectedExecutionException(this + ": cannot start a thread", e);
+
+            @Override
+            public void run() {
+                synchronized (Share.this) {
+                    if (!pending.remove(this)) {
+                        return;
+                    }
                 }
-                workers++;
-            }
-            waiting.add(task);
-        }
-
-        private void work() {
-            for (Runnable task = next(); task != null; task = next()) {
-                runLogged(task);
-            }
-        }
-
-        private synchronized @Nullable Runnable next() {
-            // An interrupt was meant for the previous task.
-            var unused = Thread.interrupted();
-            Runnable task = waiting.poll();
-            if (task == null) {
-                workers--;
-                busy.remove(Thread.currentThread());
-                notifyAll();
-            } else {
-                busy.add(Thread.currentThread());
-            }
-            return task;
-        }
-
-        @Override
-        public Cancellable schedule(Duration delay, Runnable task) {
-            Objects.requireNonNull(task, "task");
-            ScheduledFuture<?> scheduled =
-                    shared.timer.schedule(() -> runOnTimer(task), Math.max(0, delay.toNanos()), TimeUnit.NANOSECONDS);
-            return () -> scheduled.cancel(false);
-        }
-
-        private void runOnTimer(Runnable task) {
-            synchronized (this) {
-                if (isClosed) {
-                    return;
-                }
-                busyTimer = Thread.currentThread();
-            }
-            runLogged(task);
-            synchronized (this) {
-                busyTimer = null;
-                notifyAll();
-            }
-        }
-
-        private void runLogged(Runnable task) {
-            try {
                 task.run();
-            } catch (RuntimeException | Error e) {
-                LOG.error("{}: a task failed", this, e);
+            }
+
+            @Override
+            public void cancel() {
+                synchronized (Share.this) {
+                    if (pending.remove(this) && future != null) {
+                        future.cancel(false);
+                    }
+                }
             }
         }
 
@@ -200,37 +163,23 @@ public final class SharedThreads {
                     return;
                 }
                 isClosed = true;
-                waiting.clear();
-                busy.forEach(Thread::interrupt);
+                List.copyOf(pending).forEach(Timed::cancel);
             }
-            boolean isLast = release();
-            if (isLast) {
-                shared.timer.shutdownNow();
-                shared.workers.shutdownNow();
-            }
+            dueTasks.close();
+            tasks.close();
+            Deadline deadline = new Deadline(this, ThreadScheduler.CLOSE_TIMEOUT);
             try {
-                if (isLast && !shared.threads.includeCurrent()) {
-                    shared.threads.join(ThreadScheduler.CLOSE_TIMEOUT);
-                } else {
-                    awaitTasks();
+                if (release()) {
+                    shared.timer.shutdownNow();
+                    shared.workers.shutDown(ThreadScheduler.CLOSE_TIMEOUT);
+                }
+                // A task that closes its own scheduler cannot wait for itself.
+                boolean isOwnTask = tasks.isRunningOnCurrentThread() || dueTasks.isRunningOnCurrentThread();
+                if (!isOwnTask && !(dueTasks.awaitIdle(deadline) && tasks.awaitIdle(deadline))) {
+                    LOG.warn("{} still runs a task {} after it was closed", this, ThreadScheduler.CLOSE_TIMEOUT);
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-            }
-        }
-
-        private synchronized void awaitTasks() throws InterruptedException {
-            if (busy.contains(Thread.currentThread()) || Thread.currentThread().equals(busyTimer)) {
-                return; // a task that closes its own scheduler cannot wait for itself
-            }
-            long deadline = System.nanoTime() + ThreadScheduler.CLOSE_TIMEOUT.toNanos();
-            while (!busy.isEmpty() || busyTimer != null) {
-                long remaining = deadline - System.nanoTime();
-                if (remaining <= 0) {
-                    LOG.warn("{} still runs a task {} after it was closed", this, ThreadScheduler.CLOSE_TIMEOUT);
-                    return;
-                }
-                TimeUnit.NANOSECONDS.timedWait(this, remaining);
             }
         }
 

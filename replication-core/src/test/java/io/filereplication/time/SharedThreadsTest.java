@@ -2,6 +2,7 @@ package io.filereplication.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,7 +31,7 @@ class SharedThreadsTest {
             Scheduler group = shared.newScheduler("group " + i, 14);
             groups.add(group);
             CompletableFuture<Thread> worker = new CompletableFuture<>();
-            group.schedule(Duration.ZERO, () -> group.execute(() -> worker.complete(Thread.currentThread())));
+            group.schedule(Duration.ZERO, () -> worker.complete(Thread.currentThread()));
             // Only a worker that is back in the pool waits with a timeout.
             while (worker.get().isAlive() && worker.get().getState() != Thread.State.TIMED_WAITING) {
                 Thread.onSpinWait();
@@ -75,6 +76,71 @@ class SharedThreadsTest {
         try (Scheduler later = shared.newScheduler("later", 1)) {
             assertRuns(later);
         }
+    }
+
+    @Test
+    void aScheduledTaskThatBlocksDelaysOnlyTheScheduledTasksOfItsScheduler() throws Exception {
+        try (Scheduler other = shared.newScheduler("other", 1);
+                Scheduler blocked = shared.newScheduler("blocked", 1)) {
+            CompletableFuture<String> started = new CompletableFuture<>();
+            CompletableFuture<Void> gate = new CompletableFuture<>();
+            AtomicInteger cancelled = new AtomicInteger();
+            try {
+                blocked.schedule(Duration.ZERO, () -> {
+                    started.complete(Thread.currentThread().getName());
+                    gate.join();
+                });
+                assertThat(started.get()).isEqualTo("blocked-due");
+                Scheduler.Cancellable due = blocked.schedule(Duration.ZERO, cancelled::incrementAndGet);
+                assertRuns(other);
+                due.cancel();
+            } finally {
+                gate.complete(null);
+            }
+            assertRuns(blocked);
+            assertThat(cancelled).hasValue(0);
+        }
+    }
+
+    @Test
+    void allSchedulersReachTheirLimitsAtOnce() throws Exception {
+        List<Scheduler> groups = new ArrayList<>();
+        CountDownLatch running = new CountDownLatch(10 * 4);
+        for (int i = 0; i < 10; i++) {
+            Scheduler group = shared.newScheduler("group " + i, 4);
+            groups.add(group);
+            for (int task = 0; task < 4; task++) {
+                group.execute(() -> {
+                    running.countDown();
+                    try {
+                        new CountDownLatch(1).await();
+                    } catch (InterruptedException e) {
+                        Thread.currentThread().interrupt();
+                    }
+                });
+            }
+        }
+        running.await();
+        groups.forEach(Scheduler::close);
+    }
+
+    @Test
+    void theTimerDoesNotRetainTheTasksOfAClosedScheduler() throws Exception {
+        try (Scheduler other = shared.newScheduler("other", 1)) {
+            WeakReference<?> owner = scheduleAndClose();
+            while (owner.get() != null) {
+                System.gc();
+                assertRuns(other);
+            }
+        }
+    }
+
+    private WeakReference<?> scheduleAndClose() {
+        AtomicInteger owner = new AtomicInteger();
+        try (Scheduler closed = shared.newScheduler("closed", 1)) {
+            closed.schedule(Duration.ofDays(1), owner::incrementAndGet);
+        }
+        return new WeakReference<>(owner);
     }
 
     private static void assertRuns(Scheduler scheduler) throws Exception {

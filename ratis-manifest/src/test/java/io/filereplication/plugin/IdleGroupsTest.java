@@ -1,0 +1,139 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEvents;
+import io.filereplication.FilePath;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Counts the threads of the plugin in a server with many groups. */
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
+class IdleGroupsTest {
+    private static final int GROUPS = 20;
+    /** Timers, the check of the secrets, and a few workers for the periodic checks of all groups. */
+    private static final int MAX_THREADS = 16;
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+    @TempDir
+    Path directory;
+
+    private final int raftPort = FreePorts.next();
+    private final int streamPort = FreePorts.next();
+    private final RaftPeer self = RaftPeer.newBuilder()
+            .setId("idle" + raftPort)
+            .setAddress("127.0.0.1:" + raftPort)
+            .setDataStreamAddress("127.0.0.1:" + streamPort)
+            .build();
+    private final List<RaftGroupId> groups =
+            Stream.generate(RaftGroupId::randomId).limit(GROUPS).toList();
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void groupsThatWereUsedKeepNoThreadOfTheirOwn(boolean shipsSnapshots) throws Exception {
+        RaftProperties properties = properties();
+        Parameters parameters = new Parameters();
+        FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
+                .setServerId(self.getId())
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setSecrets(ClusterSecrets.of("test", new byte[32]));
+        try (FileReplicationPlugin plugin = (shipsSnapshots ? builder.shipSnapshots() : builder).build();
+                RaftServer server = RaftServer.newBuilder()
+                        .setServerId(self.getId())
+                        .setProperties(properties)
+                        .setParameters(parameters)
+                        .setStateMachineRegistry(plugin.registry())
+                        .build()) {
+            server.start();
+            plugin.start(server);
+            for (RaftGroupId group : groups) {
+                plugin.addGroup(GroupSettings.of(group, directory.resolve(group.toString()))
+                        .withEvents(new FileEvents() {}));
+                server.groupManagement(GroupManagementRequest.newAdd(
+                        ClientId.randomId(),
+                        self.getId(),
+                        CallId.getAndIncrement(),
+                        RaftGroup.valueOf(group, self),
+                        true));
+            }
+            Path source = Files.writeString(directory.resolve("source"), "content");
+            for (RaftGroupId group : groups) {
+                plugin.group(group).files().put(FilePath.of("file"), source, Attributes.NONE);
+                plugin.group(group).files().awaitCurrent().get();
+            }
+            await().atMost(TIMEOUT)
+                    .until(() -> groups.stream()
+                            .allMatch(group ->
+                                    plugin.group(group).parts().stateMachine().snapshotIndex() >= 0));
+
+            await().atMost(TIMEOUT)
+                    .pollInterval(Duration.ofMillis(500))
+                    .untilAsserted(() -> assertThat(ourThreads())
+                            .noneMatch(this::namesAGroup)
+                            .isNotEmpty()
+                            .hasSizeLessThanOrEqualTo(MAX_THREADS));
+        }
+        await().atMost(TIMEOUT).untilAsserted(() -> assertThat(ourThreads()).isEmpty());
+    }
+
+    /** Omits Ratis's threads, whose names have other patterns, such as {@code <node>@<group>-StateMachineUpdater}. */
+    private List<String> ourThreads() {
+        return Thread.getAllStackTraces().keySet().stream()
+                .map(Thread::getName)
+                .filter(name ->
+                        namesAGroup(name) || name.matches(self.getId() + "-(.*-)?(timer|worker-\\d+|answer-\\d+)"))
+                .toList();
+    }
+
+    private boolean namesAGroup(String thread) {
+        return groups.stream()
+                .anyMatch(group -> thread.startsWith(self.getId() + "-" + group)
+                        || thread.equals("manifest-snapshot-" + RaftIds.groupId(group)));
+    }
+
+    private RaftProperties properties() {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(
+                properties, List.of(directory.resolve("raft").toFile()));
+        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
+        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+        RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf("64KB"));
+        RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 4);
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Server.setPort(properties, raftPort);
+        NettyConfigKeys.DataStream.setPort(properties, streamPort);
+        return properties;
+    }
+}

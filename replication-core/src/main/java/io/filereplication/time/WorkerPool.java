@@ -1,0 +1,211 @@
+package io.filereplication.time;
+
+import io.filereplication.time.ThreadScheduler.OwnThreads;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.HashSet;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.Executor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Worker threads that many executors share. Each executor has its own queue and its own limit of parallel tasks, and the pool grows
+ * up to the sum of these limits. So an executor whose tasks block never delays another, and an idle executor has no thread.
+ *
+ * <p>The pool wakes or starts one worker at a time, and that worker wakes the next if tasks are still waiting. A burst of short tasks,
+ * such as the periodic checks of many groups, therefore needs few threads. A worker ends after {@value #IDLE_SECONDS} idle seconds.
+ *
+ * <p>Thread-safe.
+ */
+public final class WorkerPool {
+    private static final Logger LOG = LoggerFactory.getLogger(WorkerPool.class);
+    private static final long IDLE_SECONDS = 10;
+
+    private final OwnThreads threads;
+    private final ThreadPoolExecutor workers;
+
+    /** One element for each worker that a queue has requested. Guarded by this, like the next field. */
+    private final Queue<TaskQueue> requests = new ArrayDeque<>();
+    /** True from the wake-up of a worker until that worker runs. */
+    private boolean isWaking;
+
+    /** The threads are daemons. An idle one has the name {@code name-worker-n}, and a busy one the label of its executor. */
+    public WorkerPool(String name) {
+        this(new OwnThreads(name));
+    }
+
+    WorkerPool(OwnThreads threads) {
+        this.threads = threads;
+        workers = new ThreadPoolExecutor(
+                0,
+                Integer.MAX_VALUE,
+                IDLE_SECONDS,
+                TimeUnit.SECONDS,
+                new SynchronousQueue<>(),
+                threads::newWorker,
+                new ThreadPoolExecutor.DiscardPolicy());
+    }
+
+    /** Creates an executor that starts its tasks in order, at most {@code maxWorkers} at a time. It rejects no task, and needs no closing. */
+    public Executor newExecutor(String label, int maxWorkers) {
+        return newQueue(label, maxWorkers);
+    }
+
+    TaskQueue newQueue(String label, int maxWorkers) {
+        return new TaskQueue(label, maxWorkers);
+    }
+
+    /** From now on, a worker ends as soon as it is idle. The executors keep working. Neither interrupts a task nor waits. */
+    public void releaseIdleWorkers() {
+        workers.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
+    }
+
+    /** Ends all threads, and waits for them unless the caller is one. Call this after closing all queues. */
+    void shutDown(Duration timeout) throws InterruptedException {
+        workers.shutdown();
+        if (!threads.includeCurrent()) {
+            threads.join(timeout);
+        }
+    }
+
+    private void requestWorker(TaskQueue queue) {
+        synchronized (this) {
+            requests.add(queue);
+        }
+        wakeWorker();
+    }
+
+    private void wakeWorker() {
+        synchronized (this) {
+            if (isWaking || requests.isEmpty()) {
+                return;
+            }
+            isWaking = true;
+        }
+        try {
+            workers.execute(this::work);
+        } catch (OutOfMemoryError e) {
+            // The requests stay. The next free worker takes them, and the next request tries to start a thread again.
+            stopWaking();
+            LOG.warn("Cannot start a thread, so tasks are delayed: {}", e.toString());
+        }
+    }
+
+    private synchronized void stopWaking() {
+        isWaking = false;
+    }
+
+    private synchronized @Nullable TaskQueue nextRequest() {
+        return requests.poll();
+    }
+
+    private void work() {
+        stopWaking();
+        Thread thread = Thread.currentThread();
+        String idleName = thread.getName();
+        for (TaskQueue queue = nextRequest(); queue != null; queue = nextRequest()) {
+            wakeWorker(); // before the tasks, which may block
+            thread.setName(queue.label);
+            queue.runTasks();
+        }
+        thread.setName(idleName);
+    }
+
+    /** The tasks of one executor. */
+    final class TaskQueue implements Executor {
+        private final String label;
+        private final int maxWorkers;
+
+        // Everything below is guarded by this.
+
+        private final Queue<Runnable> waiting = new ArrayDeque<>();
+        private final Set<Thread> busy = new HashSet<>();
+        /** Workers that were requested from the pool, including those that have not arrived. */
+        private int workerCount;
+
+        private boolean isClosed;
+
+        private TaskQueue(String label, int maxWorkers) {
+            if (maxWorkers < 1) {
+                throw new IllegalArgumentException(
+                        "Executor '" + label + "' needs at least 1 worker, not " + maxWorkers);
+            }
+            this.label = Objects.requireNonNull(label, "label");
+            this.maxWorkers = maxWorkers;
+        }
+
+        /** Ignores the task after {@link #close}. */
+        @Override
+        public void execute(Runnable task) {
+            Objects.requireNonNull(task, "task");
+            synchronized (this) {
+                if (isClosed) {
+                    return;
+                }
+                waiting.add(task);
+                if (workerCount == maxWorkers) {
+                    return;
+                }
+                workerCount++;
+            }
+            requestWorker(this);
+        }
+
+        synchronized int waitingTasks() {
+            return waiting.size();
+        }
+
+        private void runTasks() {
+            for (Runnable task = nextTask(); task != null; task = nextTask()) {
+                try {
+                    task.run();
+                } catch (RuntimeException | Error e) {
+                    LOG.error("{}: a task failed", label, e);
+                }
+            }
+        }
+
+        private synchronized @Nullable Runnable nextTask() {
+            // An interrupt was meant for the previous task.
+            var unused = Thread.interrupted();
+            Runnable task = waiting.poll();
+            if (task == null) {
+                workerCount--;
+                busy.remove(Thread.currentThread());
+                notifyAll();
+            } else {
+                busy.add(Thread.currentThread());
+            }
+            return task;
+        }
+
+        /** Drops the waiting tasks, and interrupts the running ones. */
+        synchronized void close() {
+            isClosed = true;
+            waiting.clear();
+            busy.forEach(Thread::interrupt);
+        }
+
+        synchronized boolean isRunningOnCurrentThread() {
+            return busy.contains(Thread.currentThread());
+        }
+
+        /** Waits until no task runs. Returns false at {@code deadline}. */
+        synchronized boolean awaitIdle(Deadline deadline) throws InterruptedException {
+            while (!busy.isEmpty()) {
+                if (deadline.isOver()) {
+                    return false;
+                }
+                TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
+            }
+            return true;
+        }
+    }
+}
