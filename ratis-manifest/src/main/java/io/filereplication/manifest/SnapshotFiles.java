@@ -1,17 +1,14 @@
 package io.filereplication.manifest;
 
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import java.io.File;
 import java.io.IOException;
-import java.io.OutputStream;
-import java.nio.channels.Channels;
-import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -67,17 +64,10 @@ final class SnapshotFiles implements StateMachineStorage {
         this.disk = disk;
     }
 
-    /** Makes the content of a file, or the names in a directory, durable. */
+    /** The disk of the snapshots. Tests replace it. */
     @FunctionalInterface
-    interface DiskSync {
-        /** Uses the operating system's fsync. */
-        DiskSync FSYNC = path -> {
-            try (FileChannel opened = FileChannel.open(path, StandardOpenOption.READ)) {
-                opened.force(true);
-            }
-        };
-
-        void force(Path fileOrDirectory) throws IOException;
+    interface DiskSync extends DurableFiles {
+        DiskSync FSYNC = DurableFiles.LOCAL::sync;
 
         /** Number of bytes that can be written to the disk of {@code directory}. */
         default long usableBytes(Path directory) throws IOException {
@@ -167,7 +157,7 @@ final class SnapshotFiles implements StateMachineStorage {
         syncTree(directory());
         Path parent = directory().getParent();
         if (parent != null) {
-            disk.force(parent);
+            disk.sync(parent);
         }
         refresh();
     }
@@ -176,7 +166,7 @@ final class SnapshotFiles implements StateMachineStorage {
         try (Stream<Path> below = Files.walk(root)) {
             for (Path path : below.sorted(Comparator.reverseOrder()).toList()) {
                 try {
-                    disk.force(path);
+                    disk.sync(path);
                 } catch (NoSuchFileException e) {
                     LOG.debug("{} was an old snapshot and has been deleted meanwhile", path, e);
                 }
@@ -236,31 +226,15 @@ final class SnapshotFiles implements StateMachineStorage {
     /** Renames a damaged snapshot, so that it is never loaded again. Its bytes stay for analysis. */
     void putAside(SingleFileSnapshotInfo damaged) throws IOException {
         Path file = damaged.getFile().getPath();
-        Files.move(file, file.resolveSibling(nameOf(file) + DAMAGED), StandardCopyOption.REPLACE_EXISTING);
-        disk.force(directory());
+        disk.move(file, file.resolveSibling(nameOf(file) + DAMAGED));
         refresh();
     }
 
-    /** Writes {@code snapshot} durably. Steps: write a temporary file, fsync it, rename it, fsync the directory. */
+    /** Writes {@code snapshot} durably. */
     void write(ManifestSnapshot snapshot, long term) throws IOException {
         checkFreeSpace();
         Path target = directory().resolve("snapshot." + term + "_" + snapshot.index());
-        Path unfinished = directory().resolve(nameOf(target) + UNFINISHED);
-        try {
-            try (FileChannel file = FileChannel.open(
-                            unfinished,
-                            StandardOpenOption.CREATE,
-                            StandardOpenOption.TRUNCATE_EXISTING,
-                            StandardOpenOption.WRITE);
-                    OutputStream out = Channels.newOutputStream(file)) {
-                snapshot.writeTo(out);
-                disk.force(unfinished);
-            }
-            Files.move(unfinished, target, StandardCopyOption.ATOMIC_MOVE);
-        } finally {
-            Files.deleteIfExists(unfinished);
-        }
-        disk.force(directory());
+        disk.replace(target, UNFINISHED, snapshot::writeTo);
         refresh();
     }
 

@@ -1,15 +1,14 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -93,11 +92,7 @@ public final class Joining {
         if (listed.get().isEmpty() || isStarted.get()) {
             return;
         }
-        try (FileChannel file = FileChannel.open(marker, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-                FileChannel directory = FileChannel.open(marker.resolveSibling("."), StandardOpenOption.READ)) {
-            file.force(true);
-            directory.force(true);
-        }
+        DurableFiles.LOCAL.create(marker);
         if (isStarted.compareAndSet(false, true)) {
             send(0);
         }

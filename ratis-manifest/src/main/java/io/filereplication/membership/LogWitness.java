@@ -2,6 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.Standing.Kind;
@@ -9,13 +10,10 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.store.LocalFiles.Journaled;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
 import java.io.RandomAccessFile;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.Properties;
 import java.util.UUID;
@@ -119,9 +117,8 @@ public final class LogWitness implements AutoCloseable {
         stored.setProperty("term", Long.toString(former.term()));
         // A vote for itself keeps the node from voting for anybody in this term.
         stored.setProperty("votedFor", self.value());
-        try (OutputStream replacement = new AtomicFileOutputStream(metadata.toFile())) {
-            stored.store(replacement, "");
-        }
+        DurableFiles.LOCAL.replace(
+                metadata, AtomicFileOutputStream.TMP_EXTENSION, replacement -> stored.store(replacement, ""));
     }
 
     /** The history of the log that this node had before this start, or null. */
@@ -245,7 +242,7 @@ public final class LogWitness implements AutoCloseable {
             out = open;
             if (isNew) {
                 open.write(bytes);
-                force(file.resolveSibling("."));
+                DurableFiles.LOCAL.sync(file.resolveSibling("."));
             }
         }
         open.seek(0);
@@ -256,17 +253,11 @@ public final class LogWitness implements AutoCloseable {
     void sync() {
         try {
             if (needsSync.getAndSet(false)) {
-                force(file);
+                DurableFiles.LOCAL.syncBytes(file);
             }
         } catch (IOException e) {
             needsSync.set(true);
             LOG.debug("{} is not durable yet", file, e);
-        }
-    }
-
-    private static void force(Path path) throws IOException {
-        try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
-            channel.force(false);
         }
     }
 

@@ -1,15 +1,13 @@
 package io.filereplication.recovery;
 
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Lists and fsyncs directories. */
+/** Lists directories. */
 final class Directories {
     private Directories() {}
 
@@ -27,14 +25,5 @@ final class Directories {
 
     static String nameOf(Path path) {
         return String.valueOf(path.getFileName());
-    }
-
-    /** Fsyncs files or directories, in this order. */
-    static void sync(Path... paths) throws IOException {
-        for (Path path : paths) {
-            try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
-                channel.force(true);
-            }
-        }
     }
 }

@@ -1,11 +1,11 @@
 package io.filereplication.recovery;
 
+import io.filereplication.disk.DurableFiles;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.List;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
@@ -73,7 +73,8 @@ final class LogReplacement {
             Files.createFile(staged.resolve(TRUST));
         }
         Path meta = Files.writeString(staged.resolve(META + ".new"), "term=" + at.getTerm() + "\nvotedFor=\n");
-        Directories.sync(meta, snapshots, staged, current, aside(at.getIndex()), directory, directory.resolve(".."));
+        DurableFiles.LOCAL.syncAll(
+                meta, snapshots, staged, current, aside(at.getIndex()), directory, directory.resolve(".."));
         move(meta, staged.resolve(META));
         if (Files.exists(current.resolve(META))) {
             move(current.resolve(META), oldCurrent.resolve(META));
@@ -125,13 +126,12 @@ final class LogReplacement {
         try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
             content.accept(out);
         }
-        Directories.sync(file);
+        DurableFiles.LOCAL.sync(file);
         afterStep.run();
     }
 
     private void move(Path from, Path to) throws IOException {
-        Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
-        Directories.sync(to.resolveSibling("."), from.resolveSibling("."));
+        DurableFiles.LOCAL.move(from, to);
         afterStep.run();
     }
 }

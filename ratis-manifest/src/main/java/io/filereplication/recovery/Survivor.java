@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.ids.RaftIds;
@@ -223,10 +224,10 @@ public final class Survivor implements AutoCloseable {
                 Files.createLink(saved.resolve(name), source);
             } catch (FileSystemException noLinksOrRepeated) {
                 Files.copy(source, saved.resolve(name), StandardCopyOption.REPLACE_EXISTING);
-                Directories.sync(saved.resolve(name));
+                DurableFiles.LOCAL.sync(saved.resolve(name));
             }
         }
-        Directories.sync(saved, storageRoot.resolve(Names.OWN));
+        DurableFiles.LOCAL.syncAll(saved, storageRoot.resolve(Names.OWN));
     }
 
     /** Writes the history of {@code snapshot} into the journal, as {@code verify --accept} does. */

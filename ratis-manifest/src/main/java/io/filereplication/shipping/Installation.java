@@ -1,15 +1,14 @@
 package io.filereplication.shipping;
 
 import io.filereplication.SnapshotId;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -117,10 +116,7 @@ final class Installation {
     }
 
     private static void replace(Path in, String name, byte[] content) throws IOException {
-        Path written = Files.write(in.resolve(name + ".new"), content);
-        makeDurable(written);
-        Files.move(written, in.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-        makeDurable(in);
+        DurableFiles.LOCAL.replace(in.resolve(name), ".new", out -> out.write(content));
     }
 
     /** Gives the downloaded files to the state machine. Does nothing if it has them already. */
@@ -140,8 +136,7 @@ final class Installation {
             }
         }
         Files.move(downloaded, stateMachine, StandardCopyOption.ATOMIC_MOVE);
-        makeDurable(directory);
-        makeDurable(storage.getStorageDir().getRoot().toPath());
+        DurableFiles.LOCAL.syncAll(directory, storage.getStorageDir().getRoot().toPath());
     }
 
     private static boolean isEmpty(Path path) throws IOException {
@@ -152,8 +147,7 @@ final class Installation {
 
     /** The state machine has loaded the snapshot. The next one may be installed now. */
     void loaded() throws IOException {
-        Files.move(installing, installed, StandardCopyOption.ATOMIC_MOVE);
-        makeDurable(directory);
+        DurableFiles.LOCAL.move(installing, installed);
         discardReplaced();
     }
 
@@ -221,14 +215,8 @@ final class Installation {
                 Files.delete(file.getPath());
             }
         }
-        makeDurable(storage.getStorageDir().getCurrentDir().toPath());
+        DurableFiles.LOCAL.sync(storage.getStorageDir().getCurrentDir().toPath());
         Files.delete(installed);
         return true;
-    }
-
-    private static void makeDurable(Path path) throws IOException {
-        try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
-            channel.force(true);
-        }
     }
 }

@@ -1,12 +1,10 @@
 package io.filereplication.workaround;
 
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Matcher;
@@ -107,8 +105,7 @@ public final class LogSegments {
             if (open.isOpen() && follows(next, open)) {
                 Path closed = open.path().resolveSibling("log_" + open.first() + "-" + (next.first() - 1));
                 messages.warn(LOG, "renames {} to {}, because a power loss took the rename", open.path(), closed);
-                Files.move(open.path(), closed, StandardCopyOption.ATOMIC_MOVE);
-                makeDurable();
+                DurableFiles.LOCAL.move(open.path(), closed);
             }
         }
         read();
@@ -166,7 +163,7 @@ public final class LogSegments {
             Files.delete(old.path());
         }
         if (covered > 0) {
-            makeDurable();
+            DurableFiles.LOCAL.sync(storage.getStorageDir().getCurrentDir().toPath());
             read();
         }
     }
@@ -182,13 +179,6 @@ public final class LogSegments {
         } catch (IOException e) {
             LOG.debug("Ratis will report the damage", e);
             return false;
-        }
-    }
-
-    private void makeDurable() throws IOException {
-        try (FileChannel directory =
-                FileChannel.open(storage.getStorageDir().getCurrentDir().toPath(), StandardOpenOption.READ)) {
-            directory.force(true);
         }
     }
 }

@@ -33,7 +33,7 @@ class BackgroundSnapshotTest {
 
     private final class SmallDisk implements SnapshotFiles.DiskSync {
         @Override
-        public void force(Path path) {}
+        public void sync(Path path) {}
 
         @Override
         public long usableBytes(Path path) {

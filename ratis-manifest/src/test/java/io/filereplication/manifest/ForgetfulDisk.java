@@ -20,7 +20,7 @@ final class ForgetfulDisk implements SnapshotFiles.DiskSync {
     private final Map<Object, Set<Object>> directories = new HashMap<>();
 
     @Override
-    public synchronized void force(Path path) throws IOException {
+    public synchronized void sync(Path path) throws IOException {
         if (Files.isDirectory(path)) {
             directories.put(inode(path), entries(path));
         } else {
@@ -32,7 +32,7 @@ final class ForgetfulDisk implements SnapshotFiles.DiskSync {
     synchronized void forceAll(Path root) throws IOException {
         try (Stream<Path> all = Files.walk(root)) {
             for (Path path : all.toList()) {
-                force(path);
+                sync(path);
             }
         }
     }

@@ -59,7 +59,7 @@ class SnapshotPowerLossTest {
         machine.pause();
         putInPlace(received);
         // On a journaling file system, the deletes are never durable before the rename.
-        disk.force(directory);
+        disk.sync(directory);
 
         assertThat(filesAfterPowerLoss()).isEqualTo(7);
     }

@@ -7,18 +7,17 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import java.io.BufferedReader;
 import java.io.BufferedWriter;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -106,23 +105,17 @@ public record Backup(Path directory, List<FileEntry> files) {
                 out.newLine();
             }
         }
-        sync(list);
+        DurableFiles.LOCAL.sync(list);
         try (Stream<Path> all = Files.walk(unfinished)) {
             for (Path directory : all.filter(Files::isDirectory).toList()) {
-                sync(directory);
+                DurableFiles.LOCAL.sync(directory);
             }
         }
         String name = unfinished.toString();
         Path finished = Path.of(name.substring(0, name.length() - UNFINISHED.length()));
         Files.move(unfinished, finished);
-        sync(Objects.requireNonNull(finished.toAbsolutePath().getParent()));
+        DurableFiles.LOCAL.sync(Objects.requireNonNull(finished.toAbsolutePath().getParent()));
         return finished;
-    }
-
-    private static void sync(Path file) throws IOException {
-        try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ)) {
-            channel.force(true);
-        }
     }
 
     /** Returns the fields of an entry, as {@code --json} prints them. */

@@ -1,20 +1,18 @@
 package io.filereplication.node.config;
 
 import io.filereplication.FilePath;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Locale;
@@ -115,18 +113,12 @@ final class Identity {
         for (int i = 0; i < RANDOM_LETTERS; i++) {
             id.append(LETTERS.charAt(random.nextInt(LETTERS.length())));
         }
-        Path next = log.resolve(FILE_NAME + ".new");
         try {
             setAside(log, lost);
-            try (FileChannel file = FileChannel.open(
-                    next, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING, StandardOpenOption.WRITE)) {
-                file.write(ByteBuffer.wrap(id.toString().getBytes(StandardCharsets.UTF_8)));
-                file.force(true);
-            }
-            Files.move(next, log.resolve(FILE_NAME), StandardCopyOption.ATOMIC_MOVE);
-            try (FileChannel directory = FileChannel.open(log, StandardOpenOption.READ)) {
-                directory.force(true);
-            }
+            DurableFiles.LOCAL.replace(
+                    log.resolve(FILE_NAME),
+                    ".new",
+                    out -> out.write(id.toString().getBytes(StandardCharsets.UTF_8)));
             return id.toString();
         } catch (IOException e) {
             throw new CommandFailure(ExitCode.FAILED, "This node's new id cannot be written: " + Reasons.of(e), e);
@@ -149,8 +141,6 @@ final class Identity {
                 Files.move(log.resolve(name), aside.resolve(name), StandardCopyOption.ATOMIC_MOVE);
             }
         }
-        try (FileChannel directory = FileChannel.open(log, StandardOpenOption.READ)) {
-            directory.force(true);
-        }
+        DurableFiles.LOCAL.sync(log);
     }
 }
