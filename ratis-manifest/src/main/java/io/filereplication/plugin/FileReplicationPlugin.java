@@ -399,7 +399,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             DataStreamServing serving = new DataStreamServing(
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn),
                     shared.capacity(),
-                    shared.answering());
+                    shared.responders());
             LocalServer server = new LocalServer();
             SnapshotShipping shipping =
                     shipsSnapshots ? new SnapshotShipping(shared, same, serving, server::onInitialized) : null;

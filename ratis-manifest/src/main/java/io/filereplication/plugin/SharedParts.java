@@ -16,7 +16,10 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 
-/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, and the threads for answers. Closed after the groups. */
+/**
+ * The parts that all groups of a server share: settings, secrets, bandwidth, permits, and the threads for responses.
+ * Closed after the groups.
+ */
 final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
@@ -32,11 +35,11 @@ final class SharedParts implements AutoCloseable {
     private final BandwidthLimits<NodeId> incoming;
     private final BandwidthLimits<NodeId> outgoing;
     private final ServeCapacity capacity;
-    private final ThreadPoolExecutor answering;
+    private final ThreadPoolExecutor responders;
     private final SharedThreads groupThreads;
     private final WorkerPool applicationThreads;
 
-    /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is refused. */
+    /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
             NodeId self,
             ClusterSecrets secrets,
@@ -52,13 +55,13 @@ final class SharedParts implements AutoCloseable {
         this.secrets = secrets;
         groupThreads = new SharedThreads(self + "-groups");
         applicationThreads = new WorkerPool(self + "-callbacks");
-        // These threads tell waiting peers that an answer takes time. A peer that does not read can block its thread.
-        // So there is one thread for each answer. Idle threads end.
-        int answers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
-        scheduler = new ThreadScheduler(self + "-serve", answers);
+        // These threads tell waiting peers that a response takes time. A peer that does not read can block its thread.
+        // So there is one thread for each response. Idle threads end.
+        int responses = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
+        scheduler = new ThreadScheduler(self + "-serve", responses);
         // A larger pool would start another thread for each check, until it is full.
         secretsThread = new ThreadScheduler(self + "-secrets", 1);
-        answering = answering(self + "-answer-", settings.serve().threads());
+        responders = responders(self + "-answer-", settings.serve().threads());
         boolean whole = false;
         try {
             incoming = new BandwidthLimits<>(scheduler);
@@ -75,8 +78,11 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
-    /** Creates one thread for each answer that can be in progress. No answer waits for a thread: one too many runs on Ratis's thread. */
-    private static ThreadPoolExecutor answering(String name, int threads) {
+    /**
+     * Creates one thread for each response that can be in progress. There is no queue: an excess response runs on
+     * Ratis's thread.
+     */
+    private static ThreadPoolExecutor responders(String name, int threads) {
         AtomicInteger created = new AtomicInteger();
         return new ThreadPoolExecutor(0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
             Thread thread = new Thread(task, name + created.incrementAndGet());
@@ -134,9 +140,9 @@ final class SharedParts implements AutoCloseable {
         return capacity;
     }
 
-    /** Runs the answers to peers. Refuses a task if all threads are busy. */
-    Executor answering() {
-        return answering;
+    /** Writes the responses to peers. Rejects a task if all threads are busy. */
+    Executor responders() {
+        return responders;
     }
 
     /** The threads of all groups' schedulers. They end with the last group. */
@@ -152,7 +158,7 @@ final class SharedParts implements AutoCloseable {
     @Override
     public void close() {
         applicationThreads.releaseIdleWorkers();
-        answering.shutdownNow();
+        responders.shutdownNow();
         secretsThread.close();
         scheduler.close();
     }

@@ -248,7 +248,7 @@ class ServingThreadsTest {
     }
 
     private RaftServer server(SharedParts shared, FileServer fileServer) throws IOException {
-        DataStreamServing serving = new DataStreamServing(null, shared.capacity(), shared.answering());
+        DataStreamServing serving = new DataStreamServing(null, shared.capacity(), shared.responders());
         serving.add(ServingNode.GROUP, fileServer);
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
