@@ -431,6 +431,7 @@ final class CatchUpScan {
             cursor = file.path();
         }
         if (page.isEmpty()) {
+            files.leftovers().forEach(removals::add);
             enter(Phase.COLLECTING);
         }
     }

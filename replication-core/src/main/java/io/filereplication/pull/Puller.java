@@ -239,6 +239,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
+        // The store must know the deleted entries before a removal begins.
+        files.deregistered(deletes);
         boolean isOneStep = reconciler.isOpen() && follow(puts, deletes);
         for (FileEntry removed : deletes) {
             queue.deleted(removed.path(), at);
@@ -248,7 +250,6 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
         puts.forEach(this::enqueue);
         if (!deletes.isEmpty()) {
-            files.deregistered(deletes);
             scan.queueHasCapacity();
         }
         if (isOneStep) {

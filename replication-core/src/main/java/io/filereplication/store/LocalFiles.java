@@ -145,6 +145,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     void deregistered(List<FileEntry> entries);
 
+    /**
+     * Returns paths of {@link #deregistered} entries that may still have the deleted file, although the journal does not list it. {@link
+     * #remove} and {@link #change} decide by the content. From memory.
+     */
+    List<FilePath> leftovers();
+
     /** Deletes files that no log entry can need any more, and partial files that this node does not need. */
     void collect() throws StorageException;
 

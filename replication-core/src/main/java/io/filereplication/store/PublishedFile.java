@@ -48,6 +48,13 @@ public final class PublishedFile {
         return seen != null && seen.isFile() && seen.stamp().equals(stamp());
     }
 
+    /** Returns true if {@code seen} has this file's size and time, as a copy by {@code cp -a} does. */
+    boolean mayBeCopiedTo(Disk.Seen seen) {
+        return seen.isFile()
+                && seen.stamp().sizeBytes() == entry.sizeBytes()
+                && seen.stamp().modifiedNanos() == modifiedNanos;
+    }
+
     /** Returns true if the file has the content of {@code other} and is not doubtful. */
     boolean has(FileEntry other) {
         return !isDoubted() && entry.hasContentOf(other);

@@ -40,10 +40,11 @@ final class Publisher {
     private final KeptFiles kept;
     private final ForeignFiles foreign;
     private final Contents contents;
+    private final Leftovers leftovers;
     private final NodeLog log;
     private final Lock switching;
 
-    Publisher(StoreParts parts, Contents contents) {
+    Publisher(StoreParts parts, Contents contents, Leftovers leftovers) {
         this.parts = parts;
         this.disk = parts.disk();
         this.manifest = parts.manifest();
@@ -53,6 +54,7 @@ final class Publisher {
         this.log = parts.log();
         this.switching = parts.switching();
         this.contents = contents;
+        this.leftovers = leftovers;
     }
 
     /** See {@link LocalFiles#publish}. */
@@ -100,7 +102,7 @@ final class Publisher {
                 file.recogniseOldFiles();
             }
             for (FilePath path : removed) {
-                contents.recognise(journal.get(path));
+                identify(path);
             }
             switching.lockInterruptibly();
             try {
@@ -223,7 +225,7 @@ final class Publisher {
         Set<FilePath> unreadable = new HashSet<>();
         for (FilePath path : paths) {
             try {
-                contents.recognise(journal.get(path));
+                identify(path);
             } catch (StorageException e) {
                 unreadable.add(path);
                 log.failure(
@@ -257,6 +259,19 @@ final class Publisher {
         } finally {
             journal.end();
             switching.unlock();
+        }
+    }
+
+    /** Brings the journal up to date about a path that is to lose its file. May hash the file. */
+    private void identify(FilePath path) throws StorageException, InterruptedException {
+        contents.recognise(journal.get(path));
+        FileEntry deleted = leftovers.take(path);
+        if (deleted != null && manifest.get(path) == null && journal.trusts(manifest)) {
+            PublishedFile known = journal.get(path);
+            Seen seen = contents.stat(path, known);
+            if (leftovers.mayBe(deleted, seen) && (known == null || !known.isStill(seen))) {
+                var unused = contents.verify(deleted, 0);
+            }
         }
     }
 

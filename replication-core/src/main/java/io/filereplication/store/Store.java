@@ -77,6 +77,7 @@ public final class Store implements LocalFiles {
     private final Lock switching;
     private final Contents contents;
     private final Receiver receiver;
+    private final Leftovers leftovers;
     private final Publisher publisher;
     private final Puts puts;
     private final long begunMillis;
@@ -97,7 +98,8 @@ public final class Store implements LocalFiles {
         this.begunMillis = parts.now();
         this.contents = new Contents(parts);
         this.receiver = new Receiver(parts, contents);
-        this.publisher = new Publisher(parts, contents);
+        this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(begunMillis));
+        this.publisher = new Publisher(parts, contents, leftovers);
         this.puts = new Puts(parts, contents, maxPuts);
     }
 
@@ -527,8 +529,14 @@ public final class Store implements LocalFiles {
     public void deregistered(List<FileEntry> entries) {
         List<DeletedFile> deleted = new ArrayList<>();
         for (FileEntry entry : entries) {
-            // A published file is recorded when it loses its path.
-            Kept file = journal.has(entry) ? null : kept.get(Names.of(entry));
+            if (journal.has(entry)) {
+                // A published file is recorded when it loses its path.
+                continue;
+            }
+            if (!journal.deleted().containsKey(Names.of(entry))) {
+                leftovers.add(entry, manifest.appliedIndex());
+            }
+            Kept file = kept.get(Names.of(entry));
             if (file != null) {
                 DeletedFile known = new DeletedFile(entry, Instant.ofEpochMilli(parts.now()));
                 if (journal.deleted().putIfAbsent(file.name(), known) == null) {
@@ -539,6 +547,11 @@ public final class Store implements LocalFiles {
         if (!deleted.isEmpty()) {
             parts.host().scheduler().executeSoon(() -> recordDeleted(deleted));
         }
+    }
+
+    @Override
+    public List<FilePath> leftovers() {
+        return leftovers.paths();
     }
 
     private void recordDeleted(List<DeletedFile> files) {

@@ -262,15 +262,19 @@ final class Switch {
         taken.add(path);
     }
 
-    /** Finds the published files at the paths that lose theirs. */
-    private void findTaken() throws StorageException {
+    /** Finds the published files at the paths that lose theirs. Returns the other objects at these paths. */
+    private Map<FilePath, Seen> findTaken() throws StorageException {
+        Map<FilePath, Seen> others = new LinkedHashMap<>();
         for (FilePath path : taken) {
             Seen seen = disk.stat(path.value());
             PublishedFile ours = seen != null && seen.isFile() ? former.find(path, seen) : null;
             if (seen != null && ours != null) {
                 old.put(path.value(), new Old(path.value(), seen, ours, false));
+            } else if (seen != null && !old.containsKey(path.value())) {
+                others.put(path, seen);
             }
         }
+        return others;
     }
 
     /**
@@ -348,22 +352,23 @@ final class Switch {
                         .filter(file -> file.isStill(seen))
                         .reduce((older, newer) -> newer)
                         .orElse(null));
-        for (FilePath path : before.keySet()) {
+        for (Map.Entry<FilePath, List<PublishedFile>> versions : before.entrySet()) {
+            FilePath path = versions.getKey();
             PublishedFile file = journal.get(path);
             if (file == null) {
                 last.take(path);
             } else {
-                last.giveAgain(file);
+                last.giveAgain(file, versions.getValue());
             }
         }
-        last.findTaken();
+        last.findTaken().forEach((path, seen) -> last.doubtRestored(seen, before.getOrDefault(path, List.of())));
         last.keepOldFiles();
         last.changeNames();
         last.doubtFailures();
         last.copies.forEach(kept::release);
     }
 
-    private void giveAgain(PublishedFile file) throws StorageException {
+    private void giveAgain(PublishedFile file, List<PublishedFile> versions) throws StorageException {
         Seen seen = disk.stat(file.path().value());
         if (file.isStill(seen)) {
             return;
@@ -384,7 +389,20 @@ final class Switch {
         if (before != null) {
             // The fsync of the record failed, so the last process continued without the record.
             journal.stays(before);
+        } else if (seen != null && !file.mayBeCopiedTo(seen)) {
+            doubtRestored(seen, versions);
         }
+    }
+
+    /**
+     * Lists a former version of a path as published again if {@code seen} may be a copy of it, as after a restore from a backup. The stamps
+     * differ, so the file is hashed before it is removed.
+     */
+    private void doubtRestored(Seen seen, List<PublishedFile> versions) {
+        versions.stream()
+                .filter(file -> file.mayBeCopiedTo(seen))
+                .reduce((older, newer) -> newer)
+                .ifPresent(file -> journal.stays(file.doubted()));
     }
 
     // Step 1.

@@ -4,6 +4,8 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -510,6 +512,22 @@ public final class MemoryDisk implements Disk {
         file.write(content, 0);
         file.sync();
         names.put(name, file);
+    }
+
+    /** Copies a file from {@code backup} with its time, as {@code cp -a} does. It gets another inode. Durable. */
+    public synchronized void restore(FilePath path, MemoryDisk backup) {
+        String name = path.value();
+        place(path, Objects.requireNonNull(backup.bytes(name), name));
+        Node copy = Objects.requireNonNull(names.get(name));
+        copy.modified = Objects.requireNonNull(backup.names.get(name)).modified;
+        copy.sync();
+    }
+
+    /** Sets the time of a file, which otherwise depends only on its content. Durable. */
+    public synchronized void touch(FilePath path, Instant time) {
+        Node file = Objects.requireNonNull(names.get(path.value()));
+        file.modified = ChronoUnit.NANOS.between(Instant.EPOCH, time);
+        file.sync();
     }
 
     /** Deletes a file as another program would. Durable. */

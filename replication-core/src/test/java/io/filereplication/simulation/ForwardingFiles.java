@@ -160,6 +160,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public List<FilePath> leftovers() {
+        return files.leftovers();
+    }
+
+    @Override
     public void collect() throws StorageException {
         files.collect();
     }
