@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  * excludes. No file is examined if enough of these voters have no filter.
  *
  * <p>Filters can allow a file fewer copies than {@link Members#neededCopies}. Such a file prevents only a change that takes a copy
- * away or raises the needed number. Otherwise the group could not replace a lost disk.
+ * away. Otherwise the group could neither replace a lost disk nor gain a voter that wants the file. The filter of a new voter is unknown,
+ * because Ratis passes no query to a node before it is a member.
  *
  * <p>Not thread-safe. Makes one count.
  */
@@ -115,7 +116,7 @@ final class FilteredCopies {
     /** Returns the positions of the files that are as safe after the change as before, and that cannot gain a copy by waiting. */
     private BitSet unharmed(List<FilePath> paths) throws InterruptedException {
         BitSet unharmed = new BitSet();
-        if (next.neededCopies() > now.neededCopies() || !caughtUp.equals(next.votersAlsoIn(now)) || !silent.isEmpty()) {
+        if (!caughtUp.equals(next.votersAlsoIn(now)) || !silent.isEmpty()) {
             return unharmed;
         }
         unharmed.set(0, paths.size());

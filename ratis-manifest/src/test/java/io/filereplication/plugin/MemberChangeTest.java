@@ -256,8 +256,6 @@ final class MemberChangeTest {
         assertThatThrownBy(() -> remove("b"))
                 .hasMessageContaining("b was not removed: hot/a must be on 2 of the remaining voters, but is on 1."
                         + " d: its filter excludes the file; e: its filter excludes the file");
-        assertThatThrownBy(() -> change().add(peer("f"), WAIT))
-                .hasMessageContaining("hot/a must be on 3 of the remaining voters, but is on 2");
         change().force().remove(RaftPeerId.valueOf("b"), WAIT);
         assertThat(group.members).isEqualTo(voters("c", "d", "e"));
     }
@@ -269,6 +267,24 @@ final class MemberChangeTest {
         excludeHotFiles("d");
         remove("b");
         assertThat(group.members).isEqualTo(voters("a", "c", "d"));
+    }
+
+    @Test
+    void aFifthVoterJoinsAlthoughFiltersAllowAFileOnlyTwoCopies() throws Exception {
+        group.members = voters("a", "b", "c", "d");
+        excludeHotFiles("c", "d");
+        lacks("b");
+        assertThatThrownBy(() -> change().add(peer("e"), WAIT))
+                .as("waiting adds a copy")
+                .hasMessageContaining("hot/a must be on 3 of the remaining voters, but is on 1");
+
+        group.lacking.clear();
+        assertThat(change().add(peer("e"), WAIT)).hasSize(5);
+
+        lacks("e");
+        assertThatThrownBy(() -> remove("a"))
+                .as("the new voter counts only when it has its copy")
+                .hasMessageContaining("hot/a must be on 2 of the remaining voters, but is on 1");
     }
 
     @Test
