@@ -10,8 +10,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
-import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
-import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
@@ -104,22 +102,8 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
                 changed.logChanged();
             }
             if (!isRejected) {
-                boolean isRecovering = changed != null && changed.standing().is(Standing.Kind.RECOVERING);
-                super.sendMessage(isRecovering ? withoutReset(message) : message);
+                super.sendMessage(message);
             }
-        }
-
-        /**
-         * The leader still has this node's former match index. In Ratis 3.3.0, each inconsistent heartbeat then resets the next index to it, and
-         * can undo the reply to an append for ever. A successful heartbeat confirms no entry. This node's writer causes the appends.
-         */
-        @SuppressWarnings("unchecked") // The corrected reply has the type of the original.
-        private R withoutReset(R message) {
-            return message instanceof AppendEntriesReplyProto reply
-                            && reply.getIsHearbeat()
-                            && reply.getResult() == AppendResult.INCONSISTENCY
-                    ? (R) reply.toBuilder().setResult(AppendResult.SUCCESS).build()
-                    : message;
         }
 
         @Override

@@ -6,6 +6,8 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.Standing;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.shipping.ShippedStateMachine;
@@ -18,6 +20,7 @@ import io.filereplication.workaround.InstallSettingMismatch;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.RaftInterceptors;
+import io.filereplication.workaround.StaleMatchIndexFix;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -436,6 +439,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 GroupTable groups, @Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             interceptors.add(new AppendEntriesFix(groups.server()::get));
+            interceptors.add(new StaleMatchIndexFix(group -> {
+                Participation participation = groups.participation(group);
+                return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
+            }));
             interceptors.add(new LeavingLeaderFix(groups.server()::get));
             interceptors.add(new InstalledSnapshotFix(groups.server()::get));
             if (shipping != null) {

@@ -14,7 +14,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -63,26 +62,13 @@ public final class InstallSettingMismatch implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            private boolean isRejected;
-
+        return new RejectingListener<>(call, handler.startCall(call, headers)) {
             @Override
-            public void onMessage(Q message) {
-                if (isRejected) {
-                    return;
-                }
-                isRejected = message instanceof InstallSnapshotRequestProto request && rejects(request);
-                if (isRejected) {
-                    afterPause.execute(() -> call.close(Status.OK, new Metadata()));
+            void onRequest(Q message) {
+                if (message instanceof InstallSnapshotRequestProto request && rejects(request)) {
+                    reject(Status.OK, afterPause);
                 } else {
-                    super.onMessage(message);
-                }
-            }
-
-            @Override
-            public void onHalfClose() {
-                if (!isRejected) {
-                    super.onHalfClose();
+                    pass(message);
                 }
             }
         };

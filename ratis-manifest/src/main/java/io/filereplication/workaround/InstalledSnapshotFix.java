@@ -13,12 +13,10 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
-import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -61,26 +59,13 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            private boolean isRejected;
-
+        return new RejectingListener<>(call, handler.startCall(call, headers)) {
             @Override
-            public void onMessage(Q message) {
+            void onRequest(Q message) {
                 if (message instanceof InstallSnapshotRequestProto request && !isReadyFor(request)) {
-                    isRejected = true;
-                    call.close(
-                            Status.UNAVAILABLE.withDescription(
-                                    "Removes log entries that were never committed: try again"),
-                            new Metadata());
+                    reject("Removes log entries that were never committed");
                 } else {
-                    super.onMessage(message);
-                }
-            }
-
-            @Override
-            public void onHalfClose() {
-                if (!isRejected) {
-                    super.onHalfClose();
+                    pass(message);
                 }
             }
         };

@@ -6,12 +6,10 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
-import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,31 +38,18 @@ public final class LeavingLeaderFix implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            private boolean isRejected;
-
+        return new RejectingListener<>(call, handler.startCall(call, headers)) {
             @Override
             @SuppressWarnings("unchecked") // The corrected message has the type of the original.
-            public void onMessage(Q message) {
+            void onRequest(Q message) {
                 if (!(message instanceof InstallSnapshotRequestProto request) || !isFromLeavingLeader(request)) {
-                    super.onMessage(message);
+                    pass(message);
                 } else if (deliverConfiguration(request)) {
-                    super.onMessage((Q) request.toBuilder()
+                    pass((Q) request.toBuilder()
                             .clearLastRaftConfigurationLogEntryProto()
                             .build());
                 } else {
-                    isRejected = true;
-                    call.close(
-                            Status.UNAVAILABLE.withDescription(
-                                    "Cannot adopt the leader's configuration yet: try again"),
-                            new Metadata());
-                }
-            }
-
-            @Override
-            public void onHalfClose() {
-                if (!isRejected) {
-                    super.onHalfClose();
+                    reject("Cannot adopt the leader's configuration yet");
                 }
             }
         };

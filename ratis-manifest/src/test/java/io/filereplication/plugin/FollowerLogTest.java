@@ -8,6 +8,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -18,6 +19,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
@@ -33,6 +35,7 @@ import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
 import org.apache.ratis.util.CodeInjectionForTesting;
+import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -63,6 +66,8 @@ class FollowerLogTest {
     private final RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), peers);
     private final BlockingQueue<AppendEntriesReplyProto> replies = new ArrayBlockingQueue<>(10);
     private final BlockingQueue<Throwable> errors = new ArrayBlockingQueue<>(10);
+    /** The commit indexes that the leaders remember. */
+    private final List<CommitInfoProto> commits = new ArrayList<>();
 
     private FileReplicationNode node;
     private ManagedChannel channel;
@@ -168,6 +173,24 @@ class FollowerLogTest {
         }
     }
 
+    /** The leader remembers that this node had entry 3. Ratis's leader takes a match index and the acknowledgement of a read from these fields. */
+    @Test
+    void aHeartbeatAfterALossNeitherResetsTheNextIndexNorConfirmsAnything() throws Exception {
+        LogEntryProto lost = configuration(SECOND_TERM, 3);
+        assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.SUCCESS);
+        assertThat(ask(SECOND_TERM, lost)).isEqualTo(AppendResult.INCONSISTENCY);
+
+        commits.add(ProtoUtils.toCommitInfoProto(peers.get(0), lost.getIndex()));
+        send(SECOND_TERM, lost);
+        assertThat(replies.poll(60, TimeUnit.SECONDS)).satisfies(reply -> {
+            assertThat(reply.getResult()).isEqualTo(AppendResult.SUCCESS);
+            assertThat(reply.getMatchIndex()).isEqualTo(RaftLog.INVALID_LOG_INDEX);
+            assertThat(reply.getFollowerCommit()).isEqualTo(RaftLog.INVALID_LOG_INDEX);
+            assertThat(reply.getServerReply().getSuccess()).isFalse();
+        });
+        assertThat(ask(SECOND_TERM, lost, configuration(SECOND_TERM, 4))).isEqualTo(AppendResult.INCONSISTENCY);
+    }
+
     /** Without its directory, the log cannot be written. */
     @Test
     void doesNotConfirmAnEntryThatItCouldNotWrite() throws Exception {
@@ -200,6 +223,7 @@ class FollowerLogTest {
                                 .setId(group.getGroupId().toByteString())))
                 .setLeaderTerm(term)
                 .setLeaderCommit(term == FIRST_TERM ? RaftLog.INVALID_LOG_INDEX : 5)
+                .addAllCommitInfos(commits)
                 .addAllEntries(Arrays.asList(entries));
         if (previous != null) {
             request.setPreviousLog(TermIndex.valueOf(previous).toProto());

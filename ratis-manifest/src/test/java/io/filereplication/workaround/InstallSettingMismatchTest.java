@@ -9,9 +9,7 @@ import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
@@ -21,9 +19,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
-import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
-import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -41,7 +37,7 @@ class InstallSettingMismatchTest {
         InstallSettingMismatch mismatch = new InstallSettingMismatch(
                 expectsChunks, () -> server, Duration.ZERO, time, NodeLog.of(NodeId.of("n1"), null, time));
 
-        Call call = send(mismatch, !expectsChunks);
+        var call = send(mismatch, !expectsChunks);
 
         assertThat(call.closed.get(1, TimeUnit.MINUTES).isOk()).isTrue();
         assertThat(call.replies).isEmpty();
@@ -55,13 +51,13 @@ class InstallSettingMismatchTest {
 
         send(mismatch, !expectsChunks);
         send(mismatch, expectsChunks);
-        assertThat(seenByRatis).hasSize(1);
+        assertThat(seenByRatis).hasSize(2);
         assertThat(mismatch.problem(GROUP))
                 .as("the next leader has the same setting")
                 .isEmpty();
     }
 
-    private Call send(InstallSettingMismatch mismatch, boolean isChunk) {
+    private RecordedCall<?, ?> send(InstallSettingMismatch mismatch, boolean isChunk) {
         InstallSnapshotRequestProto.Builder request = InstallSnapshotRequestProto.newBuilder()
                 .setServerRequest(RaftRpcRequestProto.newBuilder()
                         .setRequestorId(ByteString.copyFromUtf8("n2"))
@@ -71,13 +67,14 @@ class InstallSettingMismatchTest {
         } else {
             request.setNotification(InstallSnapshotRequestProto.NotificationProto.getDefaultInstance());
         }
-        Call call = new Call();
+        var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getInstallSnapshotMethod());
         var listener = mismatch.interceptCall(call, new Metadata(), (started, headers) -> new ServerCall.Listener<>() {
             @Override
             public void onMessage(InstallSnapshotRequestProto message) {
                 seenByRatis.add(message);
             }
         });
+        listener.onMessage(request.build());
         listener.onMessage(request.build());
         listener.onHalfClose();
         return call;
@@ -86,36 +83,5 @@ class InstallSettingMismatchTest {
     private static <T> T returning(Class<T> type, Object result) {
         return type.cast(Proxy.newProxyInstance(
                 type.getClassLoader(), new Class<?>[] {type}, (proxy, method, arguments) -> result));
-    }
-
-    private static final class Call extends ServerCall<InstallSnapshotRequestProto, InstallSnapshotReplyProto> {
-        final CompletableFuture<Status> closed = new CompletableFuture<>();
-        final List<InstallSnapshotReplyProto> replies = new ArrayList<>();
-
-        @Override
-        public void request(int messages) {}
-
-        @Override
-        public void sendHeaders(Metadata headers) {}
-
-        @Override
-        public void sendMessage(InstallSnapshotReplyProto reply) {
-            replies.add(reply);
-        }
-
-        @Override
-        public void close(Status status, Metadata trailers) {
-            closed.complete(status);
-        }
-
-        @Override
-        public boolean isCancelled() {
-            return false;
-        }
-
-        @Override
-        public MethodDescriptor<InstallSnapshotRequestProto, InstallSnapshotReplyProto> getMethodDescriptor() {
-            return RaftServerProtocolServiceGrpc.getInstallSnapshotMethod();
-        }
     }
 }
