@@ -21,7 +21,7 @@ public final class StorageException extends Exception {
          * the obstacle.
          */
         IN_THE_WAY,
-        /** The limit of concurrent puts is reached, or another thread writes the same file. Retry soon. */
+        /** The limit of concurrent puts is reached, another thread writes the same file, or another node uses the storage root. Retry soon. */
         BUSY,
         /** The calling thread was interrupted. The file itself may be fine. */
         INTERRUPTED,

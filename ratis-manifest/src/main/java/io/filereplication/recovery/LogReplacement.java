@@ -61,6 +61,20 @@ final class LogReplacement {
         return directory.resolve("before-recovery-" + index);
     }
 
+    /** The directory that gets the old log of an unfinished replacement. Reads the index from the new configuration, wherever it is by now. */
+    Path lastAside() throws IOException {
+        Path moved = current.resolve(CONFIGURATION);
+        Path configuration = Files.exists(staged.resolve(CONFIGURATION)) ? staged.resolve(CONFIGURATION) : moved;
+        return aside(LogEntryProto.parseFrom(Files.readAllBytes(configuration)).getIndex());
+    }
+
+    /** Deletes the files of a {@link #commit} that failed before its last step. */
+    void abort(long index) throws IOException {
+        FileUtils.deleteFully(staged);
+        Files.deleteIfExists(aside(index).resolve(CURRENT));
+        Files.deleteIfExists(aside(index));
+    }
+
     /** Writes the new log beside the old one, and commits. */
     void commit(RaftPeer self, TermIndex at, boolean trustsFiles, CheckedConsumer<OutputStream, IOException> snapshot)
             throws IOException {
@@ -99,8 +113,7 @@ final class LogReplacement {
                 trust.accept(snapshots.get(0));
                 afterStep.run();
             }
-            String name = Directories.nameOf(snapshots.get(0));
-            moveOldLog(aside(Long.parseLong(name.substring(name.indexOf('_') + 1))));
+            moveOldLog(lastAside());
             move(staged.resolve(SNAPSHOTS), directory.resolve(SNAPSHOTS));
         }
         if (Files.exists(staged.resolve(CONFIGURATION))) {

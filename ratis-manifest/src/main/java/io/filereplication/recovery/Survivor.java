@@ -12,6 +12,7 @@ import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.FirstSnapshot;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.store.Store;
@@ -96,7 +97,11 @@ public final class Survivor implements AutoCloseable {
         if (replacement.isUnfinished()) {
             lock();
             requireOwner();
-            replacement.finish(this::trust);
+            try {
+                replacement.finish(this::trust);
+            } catch (IOException e) {
+                throw incomplete(e);
+            }
         }
     }
 
@@ -105,14 +110,15 @@ public final class Survivor implements AutoCloseable {
         requireDirectory(
                 "Raft directory", directory.resolveSibling(".").normalize().toAbsolutePath());
         lock();
-        if (force) {
-            finishInterrupted();
-        } else if (replacement.isUnfinished()) {
-            throw new IOException(
-                    "A recovery of " + directory + " was interrupted: start the node, which completes it");
+        // Replacing the log once more would set the new log aside, and name it as the old one.
+        Path oldLog = replacement.isUnfinished() ? replacement.lastAside() : null;
+        if (oldLog != null && !force) {
+            throw new IOException("A recovery of " + directory
+                    + " was interrupted: start the node or repeat the command with --force, which completes it");
         }
+        finishInterrupted();
         try {
-            Findings findings = examine(filter, maxEntry, force);
+            Findings findings = examine(filter, maxEntry, force && oldLog == null, oldLog);
             finishInterrupted();
             return findings;
         } catch (StorageException e) {
@@ -120,7 +126,8 @@ public final class Survivor implements AutoCloseable {
         }
     }
 
-    private Findings examine(ReplicationFilter filter, SizeInBytes maxEntry, boolean commits)
+    private Findings examine(
+            ReplicationFilter filter, SizeInBytes maxEntry, boolean commits, @Nullable Path replacedLog)
             throws IOException, StorageException {
         StoredJournal journal = disk == null
                 ? StoredJournal.EMPTY
@@ -146,19 +153,23 @@ public final class Survivor implements AutoCloseable {
                             + " the entries. The recovery saves these files in " + storageRoot.resolve(UNCLAIMED));
         }
         List<FilePath> missing = missing(entries, journal);
-        Path oldLog = null;
+        Path oldLog = replacedLog;
         if (commits) {
-            requireOwner();
-            save(unclaimed);
             long last = entries.stream()
                     .mapToLong(entry -> entry.lsn().index())
                     .reduce(Math.max(log.highestIndex(), journal.appliedIndex()), Math::max);
             TermIndex at = TermIndex.valueOf(log.term() + 1, last + INDEX_GAP);
-            replacement.commit(
-                    self,
-                    at,
-                    recovered.matchesFiles(),
-                    out -> FirstSnapshot.write(logged, UUID.randomUUID(), at.getIndex(), entries, out));
+            requireOwner();
+            try {
+                save(unclaimed);
+                replacement.commit(
+                        self,
+                        at,
+                        recovered.matchesFiles(),
+                        out -> FirstSnapshot.write(logged, UUID.randomUUID(), at.getIndex(), entries, out));
+            } catch (IOException e) {
+                throw notCommitted(at, e);
+            }
             oldLog = replacement.aside(at.getIndex());
         }
         return new Findings(
@@ -172,6 +183,30 @@ public final class Survivor implements AutoCloseable {
                 missing,
                 warnings,
                 oldLog);
+    }
+
+    /** Frees the space of the new log, because the usual cause is a full disk. */
+    private IOException notCommitted(TermIndex at, IOException cause) {
+        if (replacement.isUnfinished()) {
+            return incomplete(cause);
+        }
+        try {
+            replacement.abort(at.getIndex());
+        } catch (IOException e) {
+            cause.addSuppressed(e);
+        }
+        return new IOException(
+                "Cannot recover " + directory + ": " + Reasons.of(cause)
+                        + ". The old log is unchanged. Make sure that this" + " directory and " + storageRoot
+                        + " are writable and have free space, then repeat the command",
+                cause);
+    }
+
+    private IOException incomplete(IOException cause) {
+        return new IOException(
+                "The recovery of " + directory + " is not complete: " + Reasons.of(cause)
+                        + ". Remove the cause, then start the node or repeat the command",
+                cause);
     }
 
     /** Returns the paths whose content is neither published nor kept. Compares sizes and the journal, and hashes no file. */
@@ -268,8 +303,9 @@ public final class Survivor implements AutoCloseable {
             try {
                 disk = LocalDisk.open(storageRoot);
             } catch (StorageException e) {
-                boolean isInUse = String.valueOf(e.getMessage()).contains(" is in use ");
-                throw isInUse ? running(storageRoot) : new IOException(e.getMessage(), e);
+                throw e.kind() == StorageException.Kind.BUSY
+                        ? running(storageRoot)
+                        : new IOException(e.getMessage(), e);
             }
         }
         Path lockFile = directory.resolve("in_use.lock");

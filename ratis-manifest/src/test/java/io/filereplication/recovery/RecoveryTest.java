@@ -288,6 +288,40 @@ class RecoveryTest {
         assertThat(members).startsWith(3).endsWith(1);
     }
 
+    @Test
+    void aRepeatedRecoveryCompletesTheInterruptedOneAndNamesTheOldLog() throws IOException {
+        long lastIndex = n1().previewRecovery().lastIndex();
+        for (int steps = 1; crashesAfter(steps) && !isRecovered(); steps++) {
+            Path oldLog = n1().recover().oldLog().orElseThrow();
+
+            assertThat(Directories.list(logOf(home), "before-recovery-*")).containsExactly(oldLog);
+            assertThat(manifestIn(oldLog).appliedIndex()).isEqualTo(lastIndex);
+            FileUtils.deleteFully(home.resolve("n1"));
+            copy(original.resolve("n1"), home.resolve("n1"));
+        }
+    }
+
+    private boolean isRecovered() throws IOException {
+        return Files.exists(logOf(home).resolve("current/raft-meta"))
+                && Directories.list(logOf(home).resolve("current"), "log_*").isEmpty();
+    }
+
+    @Test
+    void aFailedWriteNamesTheDirectoryAndLeavesNothingBehind() throws IOException {
+        RecoveryReport old = n1().previewRecovery();
+        Path staged = logOf(home).resolve("current/recovery");
+        Runnable blockNextFile = () ->
+                assertThat(staged.resolve("raft-meta.conf").toFile().mkdir()).isTrue();
+        try (Survivor survivor =
+                new Survivor(peers.get(0), ID, home.resolve("n1/files"), home.resolve("n1/raft"), blockNextFile)) {
+            assertThatThrownBy(() -> survivor.recover(ReplicationFilter.ALL, MAX_ENTRY, true))
+                    .hasMessageContainingAll("Cannot recover " + logOf(home), "The old log is unchanged", "free space");
+        }
+        assertThat(staged).doesNotExist();
+        assertThat(Directories.list(logOf(home), "before-recovery-*")).isEmpty();
+        assertThat(n1().previewRecovery().history()).isEqualTo(old.history());
+    }
+
     private boolean crashesAfter(int steps) throws IOException {
         AtomicInteger left = new AtomicInteger(steps);
         Runnable crash = () -> {

@@ -77,7 +77,7 @@ public final class LocalDisk implements Disk {
     /**
      * Opens the storage root {@code directory}. Creates it if it does not exist.
      *
-     * @throws StorageException if the root is not usable: another process uses it, the longest path would not fit, file names
+     * @throws StorageException if the root is not usable: another process uses it ({@link StorageException.Kind#BUSY}), the longest path would not fit, file names
      *     are not UTF-8, or the file system ignores upper and lower case
      */
     public static LocalDisk open(Path directory) throws StorageException {
@@ -96,6 +96,7 @@ public final class LocalDisk implements Disk {
             lock = RootLock.take(identity, own.resolve("lock"));
             if (lock == null) {
                 throw new StorageException(
+                        StorageException.Kind.BUSY,
                         "Storage root " + root + " is in use by another process, or by this one already; "
                                 + "every group needs a root of its own");
             }
