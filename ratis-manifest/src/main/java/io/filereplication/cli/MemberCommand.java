@@ -20,6 +20,9 @@ import picocli.CommandLine.Parameters;
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 final class MemberCommand {
+    private static final String FORCE =
+            "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
+                    + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.";
 
     @Command(
             name = "add",
@@ -38,10 +41,7 @@ final class MemberCommand {
                 description = "How long to wait; default: ${DEFAULT-VALUE}.")
         private Duration wait = Duration.ofSeconds(30);
 
-        @Option(
-                names = "--force",
-                description =
-                        "Does not wait until enough remaining voters have every file. Use this if members with the files are lost.")
+        @Option(names = "--force", description = FORCE)
         private boolean force;
 
         Add(Streams streams) {
@@ -80,10 +80,7 @@ final class MemberCommand {
                 description = "How long to wait; default: ${DEFAULT-VALUE}.")
         private Duration wait = Duration.ofSeconds(30);
 
-        @Option(
-                names = "--force",
-                description =
-                        "Does not wait until enough remaining voters have every file. Use this if members with the files are lost.")
+        @Option(names = "--force", description = FORCE)
         private boolean force;
 
         Remove(Streams streams) {

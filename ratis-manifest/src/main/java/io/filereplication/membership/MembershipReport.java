@@ -59,7 +59,7 @@ public final class MembershipReport {
             int voters = members.voters().size();
             problems.add("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
                     + (voters == 1 ? " voter" : " voters")
-                    + " never had such a member, and keeps no files there. Start each with --join and an empty Raft directory,"
+                    + " has no such member, and keeps no files there. Start each with --join and an empty Raft directory,"
                     + " then run 'member add', or take it off the list (node.peers)");
         }
         return problems;

@@ -123,7 +123,8 @@ class BootstrapNodeTest {
         assertThat(first.refusal()).isEmpty();
         assertThat(first.group().members().here().problems())
                 .as("a group of one must not pass for the three that are listed")
-                .anyMatch(problem -> problem.startsWith("The settings list n2 and n3"));
+                .anyMatch(problem -> problem.startsWith(
+                        "The settings list n2 and n3, but this group of 1 voter has no such member"));
     }
 
     /** Ratis closes a listener that does not find itself in its own list. So its list names a member that the group lacks. */

@@ -342,7 +342,7 @@ public final class WriteQuorum {
                     }
                     again(request, "it has " + response.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
                 }
-                case BUSY -> again(request, "it is busy");
+                case BUSY -> again(request, "it is catching up with the log, paused or busy");
                 case NO_ROOM -> {
                     again(request, "its disk has no room");
                     replace(request);
