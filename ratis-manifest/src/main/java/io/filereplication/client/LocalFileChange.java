@@ -423,8 +423,7 @@ final class LocalFileChange implements FileChange {
                     }
                 });
         if (!done.isDone()) {
-            Cancellable late = node.scheduler()
-                    .schedule(PUBLISH_TIMEOUT, () -> node.scheduler().executeSoon(() -> done.complete(entries)));
+            Cancellable late = node.scheduler().executeAfter(PUBLISH_TIMEOUT, () -> done.complete(entries));
             var unusedToo = done.whenComplete((all, failure) -> late.cancel());
         }
     }

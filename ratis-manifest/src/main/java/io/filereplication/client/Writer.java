@@ -15,6 +15,7 @@ import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
 import io.filereplication.metrics.ClientNumbers;
 import io.filereplication.metrics.DurationHistogram;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
 import java.io.IOException;
@@ -375,9 +376,7 @@ public final class Writer implements AutoCloseable {
                 sender = null;
                 if (!closed && session.toSend() == entry) {
                     Duration least = taken && session.isOpen() ? AFTER_SUCCESS : AFTER_FAILURE;
-                    Duration doubled = pause.multipliedBy(2);
-                    Duration atLeast = doubled.compareTo(least) < 0 ? least : doubled;
-                    pause = atLeast.compareTo(MAX_PAUSE) < 0 ? atLeast : MAX_PAUSE;
+                    pause = new Backoff(least, MAX_PAUSE).after(pause);
                     sent = entry;
                     sending = false;
                     nextTurn = scheduler.schedule(pause, this::sendSoon);

@@ -1,6 +1,7 @@
 package io.filereplication.manifest;
 
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -37,7 +38,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** Pause after the first failure. Each further one doubles it. */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
 
-    private static final int MAX_DOUBLINGS = 6;
+    private static final Backoff BACKOFF = new Backoff(FIRST_PAUSE, FIRST_PAUSE.multipliedBy(64));
 
     private final SnapshotFiles files;
     private final Supplier<NodeLog> log;
@@ -93,8 +94,8 @@ final class BackgroundSnapshot implements AutoCloseable {
     }
 
     private boolean isPausing() {
-        int doublings = Math.min(failed - 1, MAX_DOUBLINGS);
-        return failed > 0 && time.nanoTime() - failedAt < FIRST_PAUSE.toNanos() << doublings;
+        return failed > 0
+                && time.nanoTime() - failedAt < BACKOFF.pause(failed - 1).toNanos();
     }
 
     /** Begins a snapshot if none is being written and the manifest is ahead of the newest one. Never waits. */

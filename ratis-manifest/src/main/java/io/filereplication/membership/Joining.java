@@ -113,7 +113,7 @@ public final class Joining {
         }
         List<NodeId> members = listed.get();
         if (members.isEmpty()) {
-            time.schedule(PAUSE, () -> time.executeSoon(() -> send(0)));
+            time.executeAfter(PAUSE, () -> send(0));
             return;
         }
         NodeId member = members.get(number % members.size());
@@ -123,7 +123,7 @@ public final class Joining {
                     boolean isWorking = reply != null && reply.isWorking();
                     note(sentence(member, reply, failure), isWorking);
                     int next = isWorking ? number : number + 1;
-                    time.schedule(PAUSE, () -> time.executeSoon(() -> send(next)));
+                    time.executeAfter(PAUSE, () -> send(next));
                     return null;
                 });
     }

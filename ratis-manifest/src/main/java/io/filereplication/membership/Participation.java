@@ -178,7 +178,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             }
         } finally {
             boolean isStarting = !mayWrite() && !standing.is(Kind.LOST) && (local == null || !isTimedOut());
-            time.schedule(isStarting ? START_INTERVAL : INTERVAL, () -> time.executeSoon(this::check));
+            time.executeAfter(isStarting ? START_INTERVAL : INTERVAL, this::check);
         }
     }
 

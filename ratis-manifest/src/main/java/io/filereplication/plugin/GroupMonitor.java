@@ -73,7 +73,7 @@ final class GroupMonitor {
         } catch (IOException e) {
             LOG.debug("{}: the free space is unknown", log, e);
         } finally {
-            time.schedule(DISK_INTERVAL, () -> time.executeSoon(this::pollDisk));
+            time.executeAfter(DISK_INTERVAL, this::pollDisk);
         }
     }
 }

@@ -58,7 +58,7 @@ public final class LeaderDuties {
     }
 
     public void begin() {
-        scheduler.schedule(INTERVAL, () -> scheduler.executeSoon(this::poll));
+        scheduler.executeAfter(INTERVAL, this::poll);
     }
 
     private void poll() {

@@ -9,6 +9,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Protocol;
 import java.time.Duration;
@@ -41,9 +42,7 @@ public final class WriteQuorum {
     /** Leaves at least one batch to each queue, and one of the member's four permits to other groups. */
     private static final int MAX_BATCHES_PER_MEMBER = 3;
 
-    private static final Duration FIRST_PAUSE = Duration.ofMillis(10);
-    private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
-    private static final int MAX_DOUBLINGS = 7;
+    private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(10), Duration.ofSeconds(1));
     /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
     /**
@@ -143,7 +142,7 @@ public final class WriteQuorum {
         final Wanted wanted;
         final Member member;
         final boolean isVoter;
-        int tries;
+        Duration pause = Duration.ZERO;
         /** The number of bytes that the member last reported; -1 until it begins to fetch the file. */
         long received = -1;
 
@@ -367,7 +366,7 @@ public final class WriteQuorum {
     private void failed(HoldRequest request, String why) {
         synchronized (this) {
             request.isBusy = false;
-            request.tries = MAX_DOUBLINGS;
+            request.pause = BACKOFF.max();
             again(request, why);
             replace(request);
         }
@@ -376,8 +375,8 @@ public final class WriteQuorum {
 
     private void again(HoldRequest request, String why) {
         request.wanted.call.reasons.put(request.member.id, why);
-        Duration pause = FIRST_PAUSE.multipliedBy(1L << Math.min(MAX_DOUBLINGS, request.tries++));
-        scheduler.schedule(pause.compareTo(LONGEST_PAUSE) < 0 ? pause : LONGEST_PAUSE, () -> {
+        request.pause = BACKOFF.after(request.pause);
+        scheduler.schedule(request.pause, () -> {
             synchronized (this) {
                 if (!request.wanted.isOver()) {
                     enqueue(request);

@@ -9,6 +9,7 @@ import io.filereplication.pull.PendingChanges.State;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.time.InstantSource;
@@ -38,7 +39,6 @@ import org.slf4j.LoggerFactory;
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
     private static final int PAGE = 256;
-    private static final int MAX_STEPS = 30;
     /** Maximum number of paths in one switch. A node that is further behind publishes files one by one. */
     static final int MAX_CHANGING = 65_536;
     /**
@@ -65,7 +65,7 @@ final class CatchUpScan {
     private final Scheduler scheduler;
     private final InstantSource wallClock;
     private final NodeLog log;
-    private final Backoff backoff;
+    private final Jitter jitter;
     private final Counters counters;
     private final Selection selection;
     private final Readiness readiness;
@@ -120,7 +120,7 @@ final class CatchUpScan {
             InstantSource wallClock,
             NodeLog log,
             ActiveThreads threads,
-            Backoff backoff,
+            Jitter jitter,
             Counters counters,
             Selection selection,
             Readiness readiness,
@@ -135,7 +135,7 @@ final class CatchUpScan {
         this.scheduler = scheduler;
         this.wallClock = wallClock;
         this.log = log;
-        this.backoff = backoff;
+        this.jitter = jitter;
         this.counters = counters;
         this.selection = selection;
         this.readiness = readiness;
@@ -156,7 +156,7 @@ final class CatchUpScan {
 
     private synchronized void schedulePeriodic() {
         if (!closed) {
-            periodic = scheduler.schedule(backoff.jittered(config.catchUpInterval()), () -> {
+            periodic = scheduler.schedule(jitter.apply(config.catchUpInterval()), () -> {
                 request();
                 schedulePeriodic();
             });
@@ -176,7 +176,7 @@ final class CatchUpScan {
         if (closed || !deferred || scanning || soon != null) {
             return;
         }
-        Duration pause = backoff.jittered(config.initialBackoff());
+        Duration pause = jitter.apply(config.initialBackoff());
         Duration rest = Duration.ofNanos(restNanos);
         soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
     }
@@ -186,7 +186,7 @@ final class CatchUpScan {
         if (closed || repeat != null) {
             return;
         }
-        Duration pause = backoff.pause(config.initialBackoff(), config.maxBackoff(), Math.min(repeats++, MAX_STEPS));
+        Duration pause = jitter.apply(new Backoff(config.initialBackoff(), config.maxBackoff()).pause(repeats++));
         repeat = scheduler.schedule(pause, () -> {
             synchronized (this) {
                 repeat = null;
@@ -416,7 +416,7 @@ final class CatchUpScan {
         changes.compared(comparison, change);
         queue.changeEnded(queue.all().stream().map(Pull::path).toList());
         if (change != null && changes.isUnfinished(change)) {
-            scheduler.schedule(CATCH_UP_CHANGE_TIMEOUT, () -> scheduler.executeSoon(() -> publishQueue.giveUp(change)));
+            scheduler.executeAfter(CATCH_UP_CHANGE_TIMEOUT, () -> publishQueue.giveUp(change));
         }
         difference = new State();
         enter(Phase.FINDING_REMOVALS);

@@ -6,6 +6,7 @@ import io.filereplication.Lsn;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.Pull.State;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -69,7 +70,7 @@ final class PullQueue {
 
     private final PullerConfig config;
     private final Scheduler scheduler;
-    private final Backoff backoff;
+    private final Jitter jitter;
     private final Counters counters;
     private final Readiness readiness;
     private final PendingChanges changes;
@@ -93,7 +94,7 @@ final class PullQueue {
     PullQueue(
             PullerConfig config,
             Scheduler scheduler,
-            Backoff backoff,
+            Jitter jitter,
             Counters counters,
             Readiness readiness,
             PendingChanges changes,
@@ -102,7 +103,7 @@ final class PullQueue {
             Wakeups wakeups) {
         this.config = config;
         this.scheduler = scheduler;
-        this.backoff = backoff;
+        this.jitter = jitter;
         this.counters = counters;
         this.readiness = readiness;
         this.changes = changes;
@@ -495,7 +496,7 @@ final class PullQueue {
         }
         // A kept file costs little to retry, and an operator who has removed the obstacle waits for it.
         Duration longest = pull.blocked ? config.maxBackoff() : config.maxFailedBackoff();
-        awaitRetry(pull, backoff.pause(config.maxBackoff(), longest, late), reason);
+        awaitRetry(pull, jitter.apply(new Backoff(config.maxBackoff(), longest).pause(late)), reason);
     }
 
     /** Retries soon. This does not count as an attempt. */
@@ -516,7 +517,7 @@ final class PullQueue {
     }
 
     private Duration shortPause(int step) {
-        return backoff.pause(config.initialBackoff(), config.maxBackoff(), step);
+        return jitter.apply(new Backoff(config.initialBackoff(), config.maxBackoff()).pause(step));
     }
 
     /** Schedules the next try. Defers the file if too many pulls wait already. */

@@ -84,7 +84,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
         threads = new ActiveThreads(log + ": puller", scheduler);
         InstantSource wallClock = host.wallClock();
-        Backoff backoff = new Backoff(host.random());
+        Jitter jitter = new Jitter(host.random());
         Wakeups wakeups = new LaterParts();
 
         selection = new Selection(config, log);
@@ -94,7 +94,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         readiness = new Readiness(config, manifest, scheduler, threads, announcements);
         changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
         PublishLine publishable = new PublishLine(config.queueSize());
-        queue = new PullQueue(config, scheduler, backoff, counters, readiness, changes, pins, publishable, wakeups);
+        queue = new PullQueue(config, scheduler, jitter, counters, readiness, changes, pins, publishable, wakeups);
         removals = new Removals(files, scheduler, threads, counters, wakeups, this::removed);
         reconciler = new Reconciler(
                 manifest, files, counters, selection, announcements, changes, queue, removals, waiters, wakeups);
@@ -136,7 +136,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 wallClock,
                 log,
                 threads,
-                backoff,
+                jitter,
                 counters,
                 selection,
                 readiness,
@@ -146,7 +146,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 reconciler,
                 publishQueue);
         scrub = new Scrub(
-                config, manifest, files, scheduler, wallClock, log, threads, backoff, counters, selection, queue,
+                config, manifest, files, scheduler, wallClock, log, threads, jitter, counters, selection, queue,
                 removals);
         earlyFetch = new EarlyFetch(config, files, scheduler, log, threads, selection, queue, attemptContext);
     }

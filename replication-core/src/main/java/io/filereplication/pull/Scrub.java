@@ -37,7 +37,7 @@ final class Scrub {
     private final Scheduler scheduler;
     private final InstantSource wallClock;
     private final NodeLog log;
-    private final Backoff backoff;
+    private final Jitter jitter;
     private final Counters counters;
     private final Selection selection;
     private final PullQueue queue;
@@ -59,7 +59,7 @@ final class Scrub {
             InstantSource wallClock,
             NodeLog log,
             ActiveThreads threads,
-            Backoff backoff,
+            Jitter jitter,
             Counters counters,
             Selection selection,
             PullQueue queue,
@@ -70,7 +70,7 @@ final class Scrub {
         this.scheduler = scheduler;
         this.wallClock = wallClock;
         this.log = log;
-        this.backoff = backoff;
+        this.jitter = jitter;
         this.counters = counters;
         this.selection = selection;
         this.queue = queue;
@@ -89,7 +89,7 @@ final class Scrub {
         Progress last = Progress.parse(files.scrub());
         if (last == null) {
             // Store a backdated start time. Otherwise a process that restarts often would never begin a scrub.
-            Duration first = backoff.jittered(interval.dividedBy(FIRST_WITHIN));
+            Duration first = jitter.apply(interval.dividedBy(FIRST_WITHIN));
             begunMillis = wallClock.millis() - interval.minus(first).toMillis();
             save();
             task.requestIn(first);
@@ -98,10 +98,10 @@ final class Scrub {
         begunMillis = last.begunMillis();
         cursor = last.cursor();
         running = !last.finished();
-        Duration soonest = backoff.jittered(interval.dividedBy(RESUMED_WITHIN));
+        Duration soonest = jitter.apply(interval.dividedBy(RESUMED_WITHIN));
         // If the clock was set back, the next scrub must still begin within the interval.
         Duration passed = Duration.ofMillis(Math.max(0, wallClock.millis() - begunMillis));
-        Duration left = backoff.jittered(interval).minus(passed);
+        Duration left = jitter.apply(interval).minus(passed);
         task.requestIn(running || left.compareTo(soonest) < 0 ? soonest : left);
     }
 
@@ -114,7 +114,7 @@ final class Scrub {
             }
         } catch (RuntimeException e) {
             log.error(LOG, "a scrub failed unexpectedly; it will continue later", e);
-            task.requestIn(backoff.jittered(config.scrubInterval().dividedBy(RESUMED_WITHIN)));
+            task.requestIn(jitter.apply(config.scrubInterval().dividedBy(RESUMED_WITHIN)));
         }
     }
 
@@ -129,7 +129,7 @@ final class Scrub {
         if (page.isEmpty()) {
             running = false;
             save();
-            task.requestIn(backoff.jittered(config.scrubInterval()));
+            task.requestIn(jitter.apply(config.scrubInterval()));
             return;
         }
         PublishedFile file = page.get(0);

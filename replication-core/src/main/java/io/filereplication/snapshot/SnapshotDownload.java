@@ -7,6 +7,7 @@ import io.filereplication.StorageException;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.SnapshotPeers;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -62,9 +63,7 @@ public final class SnapshotDownload {
 
     private static final double CLEARLY_FEWER = 0.9;
 
-    private static final Duration FIRST_PAUSE = Duration.ofMillis(500);
-    private static final Duration MAX_PAUSE = Duration.ofSeconds(10);
-    private static final int MAX_DOUBLINGS = 10;
+    private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(500), Duration.ofSeconds(10));
 
     private final SnapshotStore store;
     private final Fetcher fetcher;
@@ -361,7 +360,7 @@ public final class SnapshotDownload {
             if (!requests.areComplete()) {
                 if (!hasOfferTimeout && !useful().isEmpty()) {
                     hasOfferTimeout = true;
-                    scheduler.schedule(OFFER_TIMEOUT, () -> scheduler.executeSoon(() -> choose(current)));
+                    scheduler.executeAfter(OFFER_TIMEOUT, () -> choose(current));
                 }
                 return;
             }
@@ -523,8 +522,7 @@ public final class SnapshotDownload {
         Duration length;
         synchronized (this) {
             problem = why;
-            Duration doubled = FIRST_PAUSE.multipliedBy(1L << Math.min(failures++, MAX_DOUBLINGS));
-            length = doubled.compareTo(MAX_PAUSE) < 0 ? doubled : MAX_PAUSE;
+            length = BACKOFF.pause(failures++);
             if (mustAbandon || (attempt != null && attempt.isCancelled())) {
                 length = Duration.ZERO;
             }

@@ -704,7 +704,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         files.collect();
         arrivals.collect();
         if (isLeased) {
-            scheduler.schedule(LEASE, () -> scheduler.executeSoon(this::collectAgain));
+            scheduler.executeAfter(LEASE, this::collectAgain);
         }
     }
 

@@ -36,12 +36,17 @@ public interface Scheduler extends Ticker, AutoCloseable {
      */
     default void executeSoon(Runnable task) {
         if (!tryExecute(task)) {
-            schedule(WHEN_FULL, () -> executeSoon(task));
+            executeAfter(WHEN_FULL, task);
         }
     }
 
     /** Runs {@code task} on the timer thread after {@code delay}. The task must not block. Ignored after {@link #close()}. */
     Cancellable schedule(Duration delay, Runnable task);
+
+    /** Runs {@code task} on a worker after {@code delay}, as {@link #executeSoon} does. The task may block. Cancelling works only during the delay. */
+    default Cancellable executeAfter(Duration delay, Runnable task) {
+        return schedule(delay, () -> executeSoon(task));
+    }
 
     /** Blocks the calling worker for {@code duration}. A simulation runs other tasks in the meantime. */
     void sleep(Duration duration) throws InterruptedException;

@@ -14,6 +14,7 @@ import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.time.Backoff;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -207,13 +208,13 @@ class PullerLivenessTest {
     /** The pauses are random. */
     @Test
     void pausesDoubleUpToTheirCeilingAndJitter() {
-        Backoff backoff = new Backoff(new java.util.Random(1));
+        Jitter jitter = new Jitter(new java.util.Random(1));
         Duration initial = Duration.ofMillis(500);
         Duration ceiling = Duration.ofSeconds(30);
         List<Duration> seen = new ArrayList<>();
         for (int step = 0; step < 200; step++) {
             long full = Math.min(500L << Math.min(step, 20), 30_000);
-            Duration pause = backoff.pause(initial, ceiling, step);
+            Duration pause = jitter.apply(new Backoff(initial, ceiling).pause(step));
             assertThat(pause).isBetween(Duration.ofMillis(full / 2), Duration.ofMillis(full));
             seen.add(pause);
         }
