@@ -271,7 +271,7 @@ final class PublishQueue {
 
     /**
      * Stops treating the difference after a start or an installed snapshot as one step, if it is still unfinished after {@link
-     * CatchUpScan#CATCH_UP_CHANGE_TIMEOUT}.
+     * ScanPass#CATCH_UP_CHANGE_TIMEOUT}.
      */
     void giveUp(PendingChanges.State difference) {
         PendingChanges.State change = changes.giveUp(difference);

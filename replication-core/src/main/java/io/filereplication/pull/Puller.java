@@ -128,23 +128,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 publishQueue,
                 attemptContext,
                 wakeups);
-        scan = new CatchUpScan(
-                config,
-                manifest,
-                files,
-                scheduler,
-                wallClock,
-                log,
-                threads,
-                jitter,
-                counters,
-                selection,
-                readiness,
-                changes,
-                queue,
-                removals,
-                reconciler,
-                publishQueue);
+        ScanPass pass =
+                new ScanPass(manifest, files, scheduler, selection, changes, queue, removals, reconciler, publishQueue);
+        scan = new CatchUpScan(config, scheduler, wallClock, log, threads, jitter, counters, readiness, pass);
         scrub = new Scrub(
                 config, manifest, files, scheduler, wallClock, log, threads, jitter, counters, selection, queue,
                 removals);
@@ -275,11 +261,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 change.delete(put.path());
             }
         }
-        if (changes.size() > CatchUpScan.MAX_CHANGING) {
+        if (changes.size() > ScanPass.MAX_CHANGING) {
             log.warn(
                     LOG,
                     "this node is more than {} paths behind: readers may see part of a change until it has caught up",
-                    CatchUpScan.MAX_CHANGING);
+                    ScanPass.MAX_CHANGING);
             replaced();
             return false;
         }

@@ -10,9 +10,9 @@
  *   queues        waits        fetches       publishes
  * </pre>
  *
- * <p>{@code PendingChanges} decides which files appear together. {@code CatchUpScan} compares the manifest with the disk. {@code Removals}
- * and {@code Scrub} work in the background. {@code Readiness} tracks whether this node has caught up. {@code EarlyFetch} makes this node a
- * holder. {@code PinnedFiles} fetches and keeps the versions of a view.
+ * <p>{@code PendingChanges} decides which files appear together. {@code CatchUpScan} decides when a {@code ScanPass} compares the manifest
+ * with the disk. {@code Removals} and {@code Scrub} work in the background. {@code Readiness} tracks whether this node has caught up.
+ * {@code EarlyFetch} makes this node a holder. {@code PinnedFiles} fetches and keeps the versions of a view.
  *
  * <p><b>Threads:</b> the apply thread, the timer and callbacks only change memory and request work. All I/O runs in tasks of the {@link
  * io.filereplication.time.Scheduler}. Only {@code PullQueue} calls other parts under its lock. No lock is held across I/O or a callback of

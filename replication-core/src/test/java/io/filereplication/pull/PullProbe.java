@@ -26,7 +26,7 @@ public final class PullProbe {
     }
 
     /** Longest time for which a node shows its old files after a start. */
-    public static final Duration CATCH_UP_CHANGE_TIMEOUT = CatchUpScan.CATCH_UP_CHANGE_TIMEOUT;
+    public static final Duration CATCH_UP_CHANGE_TIMEOUT = ScanPass.CATCH_UP_CHANGE_TIMEOUT;
 
     private final PullQueue queue;
 

@@ -243,7 +243,7 @@ class PullerChangesTest {
             change(back, "3", List.of(INDEX, LATEST));
             back.run();
             back.assertHere(one);
-            back.advance(CatchUpScan.CATCH_UP_CHANGE_TIMEOUT);
+            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
             back.assertHere(merged);
             back.assertStillThere(LATEST);
             back.assertNotHere(INDEX);
@@ -264,7 +264,7 @@ class PullerChangesTest {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
         try (OneNode back = back(one, two).started()) {
-            back.advance(CatchUpScan.CATCH_UP_CHANGE_TIMEOUT.dividedBy(2));
+            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT.dividedBy(2));
             back.assertHere(one);
             back.assertHere(two);
             back.assertNotHere(MERGED);
@@ -341,7 +341,7 @@ class PullerChangesTest {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
         try (OneNode back = back(one, two).started()) {
-            back.advance(CatchUpScan.CATCH_UP_CHANGE_TIMEOUT);
+            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
             back.assertStillThere(MERGED);
             back.assertNotHere(INDEX);
             back.assertNotHere(one.path());
