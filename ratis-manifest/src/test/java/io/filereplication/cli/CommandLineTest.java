@@ -584,6 +584,14 @@ class CommandLineTest {
     }
 
     @Test
+    void theHelpOfForceSaysThatAQuorumIsStillNeeded() {
+        for (String command : List.of("add", "remove")) {
+            assertThat(run("member", command, "--help").out().replaceAll("\\s+", " "))
+                    .contains("A quorum of the voters is still needed");
+        }
+    }
+
+    @Test
     void usageErrorsAndHelpNameWhatThereIs() {
         assertThat(run("frobnicate").code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(run("get").code()).isEqualTo(ExitCode.USAGE.number());

@@ -208,6 +208,18 @@ class WriteQuorumTest {
                 .withMessageContaining("b: its filter excludes the file");
     }
 
+    /** A node that has lost log entries sends the same reply as an overloaded one. */
+    @Test
+    void aBusyVoterMayBeCatchingUp() {
+        says.put(B, () -> HoldAnswer.BUSY);
+        CompletableFuture<Long> held = put(10);
+        time.advance(PATIENCE.multipliedBy(2));
+        assertThat(held)
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .withMessageContaining("b: it is catching up with the log, paused or busy");
+    }
+
     @Test
     void failsWhenTooFewVotersHaveMadeProgressForLong() {
         CompletableFuture<Long> held = put(10);
