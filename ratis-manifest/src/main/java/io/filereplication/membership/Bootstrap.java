@@ -43,18 +43,19 @@ final class Bootstrap {
     }
 
     /** Notes the response of {@code member}. A member of an older build that is starting does not know its history yet, so its last response stays. */
-    void add(NodeId member, MemberLog said) {
+    void add(NodeId member, MemberLog reply) {
         MemberLog before = responses.get(member);
-        boolean cannotTell =
-                !said.hasEntries() && said.history() == null && said.members().isEmpty();
-        if (!cannotTell && (before == null || hasHistory(said) || !hasHistory(before))) {
-            responses.put(member, said);
+        boolean cannotTell = !reply.hasEntries()
+                && reply.history() == null
+                && reply.members().isEmpty();
+        if (!cannotTell && (before == null || hasHistory(reply) || !hasHistory(before))) {
+            responses.put(member, reply);
         }
     }
 
     /** {@code isTimedOut} is true if the members had enough time to respond. */
     Standing decide(boolean isTimedOut) {
-        Optional<MemberLog> witness = find(said -> said.hasLeader() && wasMember(said));
+        Optional<MemberLog> witness = find(reply -> reply.hasLeader() && wasMember(reply));
         if (witness.isPresent()) {
             return new Standing(
                     Kind.LOST,
@@ -64,17 +65,17 @@ final class Bootstrap {
         }
         // The first released build cannot name its history or its writers. Only a node without another way in trusts
         // it.
-        if (find(said -> isIn(said) && said.hasLeader() && !(joins && said.history() == null))
+        if (find(reply -> isIn(reply) && reply.hasLeader() && !(joins && reply.history() == null))
                 .isPresent()) {
             return Standing.VOTING;
         }
-        Optional<MemberLog> without = find(said -> !isIn(said));
+        Optional<MemberLog> without = find(reply -> !isIn(reply));
         if (without.isPresent()) {
             return new Standing(Kind.ABSENT, isListed ? notAMember(without.get()) : "");
         }
         // Without a timeout, because Ratis counts no vote of an empty log for a candidate with committed entries. This
         // node could only elect another empty one.
-        return find(said -> true).map(this::awaitLeader).orElseGet(() -> newGroup(isTimedOut));
+        return find(reply -> true).map(this::awaitLeader).orElseGet(() -> newGroup(isTimedOut));
     }
 
     /** No member that responds has a history. */
@@ -110,33 +111,33 @@ final class Bootstrap {
     /** Returns the first matching response of a member that has a history. */
     private Optional<MemberLog> find(Predicate<MemberLog> wanted) {
         return responses.values().stream()
-                .filter(said -> hasHistory(said) && wanted.test(said))
+                .filter(reply -> hasHistory(reply) && wanted.test(reply))
                 .findFirst();
     }
 
     /** A log without any writer session contains no change, so a new group may overwrite it. */
-    private static boolean hasHistory(MemberLog said) {
-        return said.hasEntries()
-                && !("".equals(said.history()) && said.nextHistory().isEmpty());
+    private static boolean hasHistory(MemberLog reply) {
+        return reply.hasEntries()
+                && !("".equals(reply.history()) && reply.nextHistory().isEmpty());
     }
 
     /** A node opens its first writer session only after it has a log entry. A node that is not an initial member is added only after it has the log. */
-    private boolean wasMember(MemberLog said) {
-        if (!isIn(said)) {
-            return joins && said.hasRequester();
+    private boolean wasMember(MemberLog reply) {
+        if (!isIn(reply)) {
+            return joins && reply.hasRequester();
         }
-        return said.hasRequester()
+        return reply.hasRequester()
                 || others.isEmpty()
-                || (formerHistory != null && formerHistory.equals(said.history()));
+                || (formerHistory != null && formerHistory.equals(reply.history()));
     }
 
-    private boolean isIn(MemberLog said) {
-        return said.members().contains(self);
+    private boolean isIn(MemberLog reply) {
+        return reply.members().contains(self);
     }
 
     /** Returns true if the member is about to bootstrap a group without this node. A node that joins has no list. */
-    private boolean hasOtherList(@Nullable MemberLog said) {
-        return said != null && !said.members().isEmpty() && !isIn(said);
+    private boolean hasOtherList(@Nullable MemberLog reply) {
+        return reply != null && !reply.members().isEmpty() && !isIn(reply);
     }
 
     private Standing waiting(String reason) {
@@ -148,21 +149,21 @@ final class Bootstrap {
                         + reason);
     }
 
-    private Standing awaitLeader(MemberLog said) {
+    private Standing awaitLeader(MemberLog reply) {
         return waiting(
-                said.hasLeader()
-                        ? "waits, because " + said.id()
+                reply.hasLeader()
+                        ? "waits, because " + reply.id()
                                 + " has an older build, and cannot tell if this node has lost its log. Upgrade "
-                                + said.id() + ", or start this node without --join if it is new"
-                        : "waits until the group of " + said.id()
+                                + reply.id() + ", or start this node without --join if it is new"
+                        : "waits until the group of " + reply.id()
                                 + " has a leader, because the log of this node may be lost. Start the"
                                 + " members that are down. If a quorum is lost for good, run 'member recover' on a member that has its log");
     }
 
-    private String notAMember(MemberLog said) {
-        return said.id() + " has this group already, and " + self + " is not one of its members ("
-                + said.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
+    private String notAMember(MemberLog reply) {
+        return reply.id() + " has this group already, and " + self + " is not one of its members ("
+                + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
                 + "): start this node with --join, and they add it. To decide yourself, let it list only itself, and run 'member add' on "
-                + said.id();
+                + reply.id();
     }
 }

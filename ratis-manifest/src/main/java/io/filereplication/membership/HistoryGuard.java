@@ -138,7 +138,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
                 pass(message, rejection.join());
             } else {
                 earlier = earlier.thenCombine(rejection, (done, reason) -> reason)
-                        .thenAccept(reason -> whole(() -> pass(message, reason)));
+                        .thenAccept(reason -> runLate(() -> pass(message, reason)));
             }
         }
 
@@ -177,12 +177,12 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             if (earlier.isDone()) {
                 event.run();
             } else {
-                earlier = earlier.thenRun(() -> whole(event));
+                earlier = earlier.thenRun(() -> runLate(event));
             }
         }
 
         /** Runs a late event. gRPC would end the call after an exception, and so does this method. */
-        private void whole(Runnable event) {
+        private void runLate(Runnable event) {
             try {
                 event.run();
             } catch (RuntimeException e) {

@@ -75,7 +75,7 @@ public final class LogIdentity {
         List<Commit> commits();
 
         /** Gets each response, before the RPC that waits for it goes on. */
-        void heard(NodeId member, MemberLog said);
+        void onReply(NodeId member, MemberLog reply);
     }
 
     /** {@code isSilent} is true if the peer has stopped responding since. It is then no longer reported, but its RPCs are still rejected. */
@@ -121,7 +121,7 @@ public final class LogIdentity {
         abstaining.retainAll(all);
         for (NodeId peer : all) {
             if (polls && polled.add(peer)) {
-                var unused = request(peer).whenComplete((said, failure) -> polled.remove(peer));
+                var unused = request(peer).whenComplete((reply, failure) -> polled.remove(peer));
             }
         }
     }
@@ -149,8 +149,8 @@ public final class LogIdentity {
         if (response == null || (!polls && response.isCompletedExceptionally())) {
             return CompletableFuture.completedFuture(identity(from, MemberLog.unknown(from)));
         }
-        CompletableFuture<Identity> identity = response.handle((said, failure) -> said != null
-                ? identity(from, said)
+        CompletableFuture<Identity> identity = response.handle((reply, failure) -> reply != null
+                ? identity(from, reply)
                 : rejected(from, " does not say to which history of the group it belongs: " + Reasons.of(failure)));
         return identity.isDone()
                 ? identity
@@ -165,21 +165,21 @@ public final class LogIdentity {
         if (response.isCompletedExceptionally()) {
             return false;
         }
-        MemberLog said = response.join();
-        return !said.abstains()
+        MemberLog reply = response.join();
+        return !reply.abstains()
                 && !abstaining.contains(from)
-                && identity(from, said).rejection().isEmpty();
+                && identity(from, reply).rejection().isEmpty();
     }
 
-    private Identity identity(NodeId from, MemberLog said) {
+    private Identity identity(NodeId from, MemberLog reply) {
         Conflict conflict = conflicts.get(from);
         if (conflict != null && conflict.hasDiverged()) {
             return rejected(from, " has a log that has diverged from that of " + self);
         }
         UUID history = own.history();
-        return conflict != null || (history != null && !said.fits(history.toString()))
+        return conflict != null || (history != null && !reply.fits(history.toString()))
                 ? rejected(from, " belongs to another history of the group than " + self)
-                : new Identity(said, Optional.empty());
+                : new Identity(reply, Optional.empty());
     }
 
     private static Identity rejected(NodeId from, String reason) {
@@ -213,7 +213,7 @@ public final class LogIdentity {
                     }
                     throw new CompletionException(failure);
                 })
-                .whenComplete((said, failure) -> note(member, said));
+                .whenComplete((reply, failure) -> note(member, reply));
     }
 
     /** An application's own state machine may respond to every query with nothing, or with something else. */
@@ -225,24 +225,24 @@ public final class LogIdentity {
         }
     }
 
-    private void note(NodeId member, @Nullable MemberLog said) {
-        if (said == null) {
+    private void note(NodeId member, @Nullable MemberLog reply) {
+        if (reply == null) {
             conflicts.computeIfPresent(member, (id, conflict) -> new Conflict(conflict.hasDiverged(), true));
             return;
         }
-        if (said.abstains()) {
+        if (reply.abstains()) {
             abstaining.add(member);
         } else {
             abstaining.remove(member);
         }
         UUID history = own.history();
-        if (history != null && said.hasOther(history.toString())) {
+        if (history != null && reply.hasOther(history.toString())) {
             conflicts.put(member, new Conflict(false, false));
-        } else if (Commits.conflict(own.commits(), said.commits())) {
+        } else if (Commits.conflict(own.commits(), reply.commits())) {
             conflicts.put(member, new Conflict(true, false));
         } else {
             conflicts.remove(member);
-            own.heard(member, said);
+            own.onReply(member, reply);
         }
     }
 

@@ -216,7 +216,7 @@ public final class LogWitness implements AutoCloseable {
     /** Writes the present position if it has changed. Blocks. */
     synchronized void record(LocalLog local) {
         LogPosition before = recorded;
-        // A log that has begun again, or that the only voter has rolled back, does not continue the record.
+        // A log that was bootstrapped again, or that the only voter has rolled back, does not continue the record.
         boolean continues = before != null
                 && before.history() != null
                 && before.history().equals(local.history())

@@ -229,7 +229,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /** Brings the standing up to date, with the response of {@code member} if there is one. */
-    private void update(@Nullable NodeId member, @Nullable MemberLog said) {
+    private void update(@Nullable NodeId member, @Nullable MemberLog reply) {
         LocalLog known = local;
         LocalLog log = known != null ? known : LocalLog.of(self, host.division().get(), host.manifest());
         if (log == null) {
@@ -242,7 +242,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             if (local == null) {
                 begin(log);
             }
-            after = standing.is(Kind.LOST) ? standing : next(log, member, said);
+            after = standing.is(Kind.LOST) ? standing : next(log, member, reply);
             standing = after;
         }
         if (after.is(Kind.VOTING) && !after.equals(before) && !before.reason().isEmpty()) {
@@ -264,13 +264,13 @@ public final class Participation implements ManifestListener, AutoCloseable {
         local = log;
     }
 
-    private Standing next(LocalLog log, @Nullable NodeId member, @Nullable MemberLog said) {
+    private Standing next(LocalLog log, @Nullable NodeId member, @Nullable MemberLog reply) {
         Bootstrap deciding = bootstrap;
         if (deciding != null) {
             // A sole voter writes its first entry without an RPC, also while it must wait.
             if (log.isEmpty() || standing.is(Kind.WAITING)) {
-                if (member != null && said != null) {
-                    deciding.add(member, said);
+                if (member != null && reply != null) {
+                    deciding.add(member, reply);
                 }
                 return deciding.decide(isTimedOut());
             }
@@ -282,12 +282,12 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (log.hasLeader()) {
             removedBy = null;
         }
-        if (said != null && !log.isEmpty() && (history == null || said.fits(history.toString()))) {
-            if (!isCurrent && said.requesterIndex() > Math.max(startIndex, log.commitIndex())) {
-                return rolledBack(said);
+        if (reply != null && !log.isEmpty() && (history == null || reply.fits(history.toString()))) {
+            if (!isCurrent && reply.requesterIndex() > Math.max(startIndex, log.commitIndex())) {
+                return rolledBack(reply);
             }
-            if (enrollment != null && history != null && said.hasLeader() && !log.hasLeader()) {
-                removedBy = said.members().contains(self) ? null : said.id();
+            if (enrollment != null && history != null && reply.hasLeader() && !log.hasLeader()) {
+                removedBy = reply.members().contains(self) ? null : reply.id();
             }
         }
         // An open session proves that a leader, which the others have elected, has sent all its entries.
@@ -296,19 +296,19 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return standing.is(Kind.RECOVERING) && (isCurrent || isOtherLog) ? Standing.VOTING : standing;
     }
 
-    private Standing rolledBack(MemberLog said) {
+    private Standing rolledBack(MemberLog reply) {
         if (isReadmitted) {
             return new Standing(
                     Kind.RECOVERING,
-                    "The Raft directory is older than it was: " + self + " had entry " + said.requesterIndex()
+                    "The Raft directory is older than it was: " + self + " had entry " + reply.requesterIndex()
                             + ". This node does not vote until a leader has brought it up to date");
         }
-        lostIndex = said.requesterIndex();
+        lostIndex = reply.requesterIndex();
         return new Standing(
                 Kind.LOST,
                 "The Raft directory is older than it was: its log ends at entry " + startIndex + ", but " + self
                         + " had entry "
-                        + said.requesterIndex() + ", as " + said.id()
+                        + reply.requesterIndex() + ", as " + reply.id()
                         + " confirms. A node that lost a part of its log must not vote again: "
                         + Standing.newId(self));
     }
@@ -399,8 +399,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
 
         @Override
-        public void heard(NodeId member, MemberLog said) {
-            update(member, said);
+        public void onReply(NodeId member, MemberLog reply) {
+            update(member, reply);
         }
     }
 }

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Counts the copies of each file before a change of voters. A voter that is caught up has every file except those that its filter
- * excludes. No file is examined if enough of these voters have no filter.
+ * excludes. No file is examined if the voters without a filter provide the needed copies.
  *
  * <p>Filters can allow a file fewer copies than {@link Members#neededCopies}. Such a file prevents only a change that takes a copy
  * away. Otherwise the group could neither replace a lost disk nor gain a voter that wants the file. The filter of a new voter is unknown,

@@ -31,14 +31,14 @@ import org.jspecify.annotations.Nullable;
  * group.changeMembers().remove(peer.getId(), Duration.ofMinutes(1));
  * }</pre>
  *
- * <p>A put relies on a majority of the voters at its time. So a change has these steps:
+ * <p>A put relies on a quorum of the voters at its time. So a change has these steps:
  *
  * <ol>
  *   <li>End the round. From then on, no put takes effect that relied on earlier voters.
- *   <li>Wait until enough of the voters that stay have every file that was registered until then.
+ *   <li>Wait until each file that was registered until then is on at least half as many remaining voters as the group will have.
  *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a configuration
  *       without a quorum can never be committed or undone. {@link #force} does not skip this step.
- *   <li>Submit the new configuration to Raft. If somebody else has changed the voters meanwhile, begin again.
+ *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, start again.
  * </ol>
  *
  * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
@@ -71,7 +71,7 @@ public final class MemberChange {
         /** The current members; without voters if this node is in no group. */
         Members members();
 
-        /** Returns true if this node knows a leader. Without a majority of the voters there is none. */
+        /** Returns true if this node knows a leader. Without a quorum there is none. */
         boolean hasLeader();
 
         /**
@@ -198,7 +198,7 @@ public final class MemberChange {
 
     /**
      * Like {@link #add}, and removes the members at the same address in the same step. Nobody reaches them there any more, so no new file
-     * relies on them. If they were removed afterwards, a majority would need one more voter until then. A group of three would not survive
+     * relies on them. If they were removed afterwards, a quorum would need one more voter until then. A group of three would not survive
      * that the new member is lost, too.
      */
     List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {

@@ -31,7 +31,7 @@ import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Works around two errors of a follower in Ratis 3.3.0.
+ * Works around two bugs of a follower in Ratis 3.3.0.
  *
  * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again after a lost
  * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then fails to write such an
@@ -42,7 +42,7 @@ import org.jspecify.annotations.Nullable;
  * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the log are of
  * this kind, and some heartbeats. That entry may come from an earlier leader and may never have been committed. The follower then
  * rejects the leader's entry forever, even after a restart. This happens in new groups on busy machines, if the first leader loses
- * its majority at once. The fix lowers the commit index in such requests to the last entry that they contain. Ratis's own
+ * its quorum at once. The fix lowers the commit index in such requests to the last entry that they contain. Ratis's own
  * calculation then gives the right result: see {@code ServerImplUtils.effectiveCommitIndex}.
  */
 public final class AppendEntriesFix implements ServerInterceptor {

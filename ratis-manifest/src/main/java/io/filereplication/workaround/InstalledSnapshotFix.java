@@ -22,7 +22,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Works around an error of Ratis 3.3.0 that lets the members' states differ: a follower that installs a snapshot keeps the entries
+ * Works around a bug of Ratis 3.3.0 that lets the members' states differ: a follower that installs a snapshot keeps the entries
  * of its log before the end of the snapshot, also those that were never committed. Later it may become the leader, and send them to
  * a member that lacks them. That member applies them.
  *

@@ -55,7 +55,7 @@ final class LogIdentityTest {
                     }
 
                     @Override
-                    public void heard(NodeId member, MemberLog said) {}
+                    public void onReply(NodeId member, MemberLog reply) {}
                 },
                 () -> members,
                 peers -> {
