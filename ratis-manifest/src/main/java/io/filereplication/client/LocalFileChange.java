@@ -50,7 +50,7 @@ final class LocalFileChange implements FileChange {
     /** A commit waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
     private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
 
-    private final LocalFileReplication files;
+    private final PendingCalls pending;
     private final LocalNode node;
     private final Map<FilePath, Prepared> puts = new LinkedHashMap<>();
     private final Map<FilePath, Change.Delete> deletes = new LinkedHashMap<>();
@@ -64,8 +64,8 @@ final class LocalFileChange implements FileChange {
     /** True after a commit or a close. */
     private boolean ended;
 
-    LocalFileChange(LocalFileReplication files, LocalNode node) {
-        this.files = files;
+    LocalFileChange(PendingCalls pending, LocalNode node) {
+        this.pending = pending;
         this.node = node;
         this.copies = node.copies();
     }
@@ -228,7 +228,7 @@ final class LocalFileChange implements FileChange {
     @Override
     public List<FileEntry> commit() throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return LocalFileReplication.get(submit());
+        return PendingCalls.await(submit());
     }
 
     @Override
@@ -267,7 +267,7 @@ final class LocalFileChange implements FileChange {
         try {
             propose(change, done);
             submitted = true;
-            files.track(toString(), done);
+            pending.track(toString(), done);
         } finally {
             if (!submitted) {
                 release();

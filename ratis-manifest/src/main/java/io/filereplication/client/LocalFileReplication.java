@@ -12,7 +12,6 @@ import io.filereplication.FileReplication;
 import io.filereplication.FileToHold;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
-import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
@@ -31,7 +30,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -53,7 +51,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     private final LocalNode node;
     private final NodeLog log;
     /** One action for each unfinished call, which fails the call when this node closes. */
-    private final Set<Runnable> underWay = ConcurrentHashMap.newKeySet();
+    private final PendingCalls pending = new PendingCalls();
 
     private volatile boolean closed;
 
@@ -64,21 +62,21 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public LocalFileChange change() {
-        return new LocalFileChange(this, node);
+        return new LocalFileChange(pending, node);
     }
 
     @Override
     public FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return get(commit(change -> change.put(path, source, attributes)));
+        return PendingCalls.await(commit(change -> change.put(path, source, attributes)));
     }
 
     @Override
     public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return get(commit(change -> change.put(path, source, attributes)));
+        return PendingCalls.await(commit(change -> change.put(path, source, attributes)));
     }
 
     @Override
@@ -95,7 +93,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
         TreeRegistration tree =
                 new TreeRegistration(node.scheduler(), node.manifest(), paths -> registerPlaced(paths, attributes));
-        track("a tree below '" + prefix + "'", tree.done());
+        pending.track("a tree below '" + prefix + "'", tree.done());
         execute(tree.done(), () -> {
             try {
                 node.files().unpublished(prefix, tree::add);
@@ -131,7 +129,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
         CompletableFuture<FileEntry> done = new CompletableFuture<>();
-        track(path.toString(), done);
+        pending.track(path.toString(), done);
         execute(done, () -> {
             try {
                 if (!done.isDone()) {
@@ -171,22 +169,10 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         }
     }
 
-    /** Registers {@code future}, so that it fails if this node is closed before it completes. */
-    void track(String what, CompletableFuture<?> future) {
-        Runnable end = () -> future.completeExceptionally(
-                new OutcomeUnknownException("this node was closed: " + what, new CompletableFuture<>()));
-        underWay.add(end);
-        var unused = future.whenComplete((entry, failure) -> underWay.remove(end));
-        if (closed) {
-            // close() may have run before the action was added.
-            end.run();
-        }
-    }
-
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return get(deleteAsync(path));
+        return PendingCalls.await(deleteAsync(path));
     }
 
     @Override
@@ -196,7 +182,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
                 : node.writer().awaitCurrent();
         CompletableFuture<Boolean> done =
                 seen.thenComposeAsync(current -> deletePresent(path), node.scheduler()::executeSoon);
-        track("the delete of " + path, done);
+        pending.track("the delete of " + path, done);
         return node.handOver(done);
     }
 
@@ -398,7 +384,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
-        track("the acceptance of the manifest", done);
+        pending.track("the acceptance of the manifest", done);
         var unused = node.writer()
                 .awaitCurrent()
                 .whenCompleteAsync(
@@ -461,27 +447,9 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         }
     }
 
-    static <T> T get(CompletableFuture<T> future) throws IOException, StorageException, InterruptedException {
-        try {
-            return future.get();
-        } catch (ExecutionException e) {
-            Throwable cause = Reasons.unwrap(e);
-            if (cause instanceof IOException failure) {
-                throw failure;
-            }
-            if (cause instanceof StorageException failure) {
-                throw failure;
-            }
-            if (cause instanceof InterruptedException failure) {
-                throw failure;
-            }
-            throw new IOException("The change failed", cause);
-        }
-    }
-
     /** The number of unfinished puts and registrations of this node. */
     public int underWay() {
-        return underWay.size();
+        return pending.size();
     }
 
     /** Fails all unfinished calls. Kept bytes stay for the next start. Idempotent. */
@@ -490,6 +458,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         closed = true;
         node.writer().close();
         node.scheduler().close();
-        underWay.forEach(Runnable::run);
+        pending.close();
     }
 }

@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * come first, so one change can replace the file {@code a} by the file {@code a/b}.
  */
 final class ChangePlan {
-    private final ManifestState state;
+    private final NavigableMap<FilePath, FileEntry> entries;
+    private final long round;
     private final NodeId origin;
     private final ChangeProto change;
     private final boolean single;
@@ -33,8 +34,14 @@ final class ChangePlan {
     private boolean newContent;
 
     /** {@code edits} receives the edits of the change. Ignore them unless the outcome is {@link Outcome#DONE}. */
-    ChangePlan(ManifestState state, NodeId origin, ChangeProto change, List<Edit> edits) {
-        this.state = state;
+    ChangePlan(
+            NavigableMap<FilePath, FileEntry> entries,
+            long round,
+            NodeId origin,
+            ChangeProto change,
+            List<Edit> edits) {
+        this.entries = entries;
+        this.round = round;
         this.origin = origin;
         this.change = change;
         this.edits = edits;
@@ -67,7 +74,7 @@ final class ChangePlan {
         if (conflict) {
             return Outcome.CONFLICT;
         }
-        return newContent && change.getRound() != state.round() ? Outcome.EXPIRED : Outcome.DONE;
+        return newContent && change.getRound() != round ? Outcome.EXPIRED : Outcome.DONE;
     }
 
     private void plan(Change.Delete delete) {
@@ -105,7 +112,7 @@ final class ChangePlan {
         if (!single && !named.add(path)) {
             throw new IllegalArgumentException("A change names " + path + " twice");
         }
-        FileEntry before = state.entries.get(path);
+        FileEntry before = entries.get(path);
         if (expected != null) {
             Lsn version = expected.version();
             conflict |= version == null
@@ -127,7 +134,7 @@ final class ChangePlan {
         if (parent == null) {
             return false;
         }
-        FilePath neighbour = state.entries.lowerKey(path);
+        FilePath neighbour = entries.lowerKey(path);
         if (planned.isEmpty() && neighbour != null && parent.isAbove(neighbour)) {
             // The neighbour is a file in the same directory, so no parent directory can be a file.
             return false;
@@ -145,12 +152,12 @@ final class ChangePlan {
         if (least == null) {
             return false;
         }
-        FilePath below = state.entries.ceilingKey(least);
+        FilePath below = entries.ceilingKey(least);
         while (below != null && path.isAbove(below)) {
             if (isFile(below)) {
                 return true;
             }
-            below = state.entries.higherKey(below);
+            below = entries.higherKey(below);
         }
         for (Edit edit : planned.tailMap(least, true).values()) {
             if (!path.isAbove(edit.path())) {
@@ -166,6 +173,6 @@ final class ChangePlan {
     /** Returns true if {@code path} is a registered file after the edits planned so far. */
     private boolean isFile(FilePath path) {
         Edit edit = planned.get(path);
-        return edit != null ? edit.after() != null : state.entries.containsKey(path);
+        return edit != null ? edit.after() != null : entries.containsKey(path);
     }
 }

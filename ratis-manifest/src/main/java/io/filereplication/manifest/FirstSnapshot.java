@@ -23,7 +23,7 @@ public final class FirstSnapshot {
             }
         }
         ManifestState state = new ManifestState(index, former.enabledFormat(), former.round(), history).with(sorted);
-        new SnapshotWriter(out).write(new SnapshotCut(state), former.group());
+        new SnapshotWriter(out).write(state.beginCut(), former.group());
         out.flush();
     }
 }

@@ -33,6 +33,9 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  */
 public final class LogEntries {
+    /** The id of no history: in the header of a snapshot that was taken before the first session. No process may have it. */
+    static final UUID NO_HISTORY = new UUID(0, 0);
+
     /** The newest format that this build understands. It writes this format only when {@link Manifest#enabledFormat} allows it. */
     public static final int FORMAT = 1;
 
@@ -185,7 +188,7 @@ public final class LogEntries {
             return null;
         }
         UUID process = process(entry.getOpen());
-        return process.equals(SnapshotWriter.NO_HISTORY) ? null : process;
+        return process.equals(NO_HISTORY) ? null : process;
     }
 
     static UUID process(OpenProto open) {

@@ -423,7 +423,7 @@ public final class Manifest implements ManifestView {
      */
     public Listing list(String prefix) {
         ManifestState from = state;
-        return from.read(prefix, () -> entries(from, prefix, null, Integer.MAX_VALUE));
+        return from.read(prefix, () -> entries(from, prefix, null, Integer.MAX_VALUE), Listing::new);
     }
 
     /** Entries in path order, as they are after the log entry at {@code index}. */

@@ -4,7 +4,6 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
-import io.filereplication.manifest.Manifest.Listing;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangesProto;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
@@ -21,6 +20,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -134,8 +134,9 @@ final class ManifestState {
      * Returns the entries with {@code prefix} at one log index. Any thread may call this, and the apply thread never waits for it.
      *
      * @param scan reads these entries from {@link #entries}, while later log entries may change them
+     * @param result gets the log index and the entries
      */
-    Listing read(String prefix, Supplier<List<FileEntry>> scan) {
+    <T> T read(String prefix, Supplier<List<FileEntry>> scan, BiFunction<Long, List<FileEntry>, T> result) {
         Reader reader = new Reader();
         readers.add(reader);
         try {
@@ -162,7 +163,7 @@ final class ManifestState {
                     .filter(entry -> entry.lsn().index() <= index && !former.containsKey(entry.path()))
                     .forEach(found::add);
             found.sort(Comparator.comparing(FileEntry::path));
-            return new Listing(index, found);
+            return result.apply(index, found);
         } finally {
             readers.remove(reader);
         }
@@ -176,7 +177,7 @@ final class ManifestState {
         UUID process = LogEntries.process(open);
         long epoch = replaced == null ? Session.NONE : replaced.epoch();
         boolean isRepeated = replaced != null && replaced.process().equals(process);
-        if (isRepeated || open.getReplacedEpoch() != epoch || process.equals(SnapshotWriter.NO_HISTORY)) {
+        if (isRepeated || open.getReplacedEpoch() != epoch || process.equals(LogEntries.NO_HISTORY)) {
             return false;
         }
         if (replaced == null && sessions.size() >= MAX_SESSIONS) {
@@ -201,7 +202,7 @@ final class ManifestState {
         int ordinal = 0;
         for (ChangeProto change : entry.getChangesList()) {
             List<Edit> planned = new ArrayList<>(1);
-            Outcome outcome = new ChangePlan(this, node, change, planned).decide(index, ordinal);
+            Outcome outcome = new ChangePlan(entries, round(), node, change, planned).decide(index, ordinal);
             if (outcome == Outcome.DONE) {
                 for (Edit edit : planned) {
                     write(index, edit);
@@ -301,7 +302,8 @@ final class ManifestState {
         if (cut != null) {
             throw new IllegalStateException("A snapshot is already being written");
         }
-        SnapshotCut fresh = new SnapshotCut(this);
+        SnapshotCut fresh =
+                new SnapshotCut(entries, sessions(), round(), history(), appliedIndex(), enabledFormat(), count());
         cut = fresh;
         return fresh;
     }

@@ -27,14 +27,21 @@ final class SnapshotCut {
     /** Number of saved entries. It grows after an entry was saved, so a thread that sees the number also sees the entries. */
     private volatile long saves;
 
-    SnapshotCut(ManifestState state) {
-        entries = state.entries;
-        sessions = state.sessions();
-        round = state.round();
-        history = state.history();
-        index = state.appliedIndex();
-        enabledFormat = state.enabledFormat();
-        count = state.count();
+    SnapshotCut(
+            ConcurrentNavigableMap<FilePath, FileEntry> entries,
+            List<Session> sessions,
+            long round,
+            @Nullable UUID history,
+            long index,
+            int enabledFormat,
+            long count) {
+        this.entries = entries;
+        this.sessions = sessions;
+        this.round = round;
+        this.history = history;
+        this.index = index;
+        this.enabledFormat = enabledFormat;
+        this.count = count;
     }
 
     long index() {

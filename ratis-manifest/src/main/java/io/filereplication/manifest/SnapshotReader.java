@@ -119,7 +119,7 @@ final class SnapshotReader {
                 header.getAppliedIndex() - 1,
                 header.getEnabledFormat(),
                 header.getRound(),
-                history.equals(SnapshotWriter.NO_HISTORY) ? null : history);
+                history.equals(LogEntries.NO_HISTORY) ? null : history);
     }
 
     /**

@@ -19,8 +19,6 @@ import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
 
 /** Writes a {@link SnapshotCut} in the {@link SnapshotFormat}, in one pass and with one block in memory. */
 final class SnapshotWriter {
-    /** Used in the header of a snapshot that was taken before the first session was opened. */
-    static final UUID NO_HISTORY = new UUID(0, 0);
 
     private final MessageDigest digest = Sha256.newDigest();
     private final OutputStream out;
@@ -38,7 +36,7 @@ final class SnapshotWriter {
                 .put(SnapshotFormat.MAGIC)
                 .putInt(cut.enabledFormat())
                 .array());
-        UUID history = cut.history() == null ? NO_HISTORY : cut.history();
+        UUID history = cut.history() == null ? LogEntries.NO_HISTORY : cut.history();
         add(
                 SnapshotFormat.HEADER,
                 SnapshotHeaderProto.newBuilder()

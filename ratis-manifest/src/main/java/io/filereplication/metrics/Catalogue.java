@@ -350,6 +350,12 @@ public final class Catalogue {
                     "",
                     r -> r.client().latency()));
 
+    private static final List<Metric> SHIPPING = SnapshotMetrics.DEFINITIONS.stream()
+            .map(each -> each.isCounter()
+                    ? Metric.counter(each.name(), each.meaning(), each.act(), seen -> each.value(seen.shipping()))
+                    : Metric.gauge(each.name(), each.meaning(), each.act(), seen -> each.value(seen.shipping())))
+            .toList();
+
     private static final List<Metric> ALL = Stream.of(
                     READINESS,
                     PULL_NUMBERS,
@@ -359,7 +365,7 @@ public final class Catalogue {
                     SERVE,
                     SERVE_PEERS,
                     MANIFEST,
-                    SnapshotMetrics.ALL,
+                    SHIPPING,
                     CLIENT)
             .flatMap(List::stream)
             .toList();

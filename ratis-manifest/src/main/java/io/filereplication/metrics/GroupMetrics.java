@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class GroupMetrics implements AutoCloseable {
     /** The application name in Ratis's registries. It is also the JMX domain. */
-    public static final String APPLICATION = "file_replication";
+    public static final String APPLICATION = SnapshotMetrics.APPLICATION;
     /** The component name in Ratis's registries. */
     public static final String COMPONENT = "group";
 

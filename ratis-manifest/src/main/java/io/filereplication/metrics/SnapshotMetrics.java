@@ -15,61 +15,56 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
  * metrics. For all other groups, an instance of this class registers them with Ratis.
  */
 public final class SnapshotMetrics implements AutoCloseable {
+    /** The application name of all our metrics in Ratis's registries. */
+    static final String APPLICATION = "file_replication";
+
     /** The component name in Ratis's registries. */
     public static final String COMPONENT = "snapshots";
 
-    private static final List<Definition> DEFINITIONS = List.of(
-            new Definition(
-                    Metric.Kind.GAUGE,
+    static final List<Definition> DEFINITIONS = List.of(
+            gauge(
                     "snapshot_missing_bytes",
                     "Bytes that are missing of a snapshot that this node fetches, or 0",
                     "Page if it does not fall for minutes: the log says why",
                     Numbers::missingBytes),
-            new Definition(
-                    Metric.Kind.GAUGE,
+            gauge(
                     "snapshot_remaining_seconds",
                     "Expected time until this node has the snapshot that it fetches; 0 if there is none, or no estimate",
                     "",
                     Numbers::remainingSeconds),
-            new Definition(
-                    Metric.Kind.COUNTER,
+            counter(
                     "snapshot_received_bytes",
                     "Bytes of snapshots received from other members",
                     "",
                     Numbers::receivedBytes),
-            new Definition(
-                    Metric.Kind.COUNTER,
-                    "snapshot_sent_bytes",
-                    "Bytes of snapshots sent to other members",
-                    "",
-                    Numbers::sentBytes),
-            new Definition(
-                    Metric.Kind.COUNTER,
+            counter("snapshot_sent_bytes", "Bytes of snapshots sent to other members", "", Numbers::sentBytes),
+            counter(
                     "snapshot_installations",
                     "Snapshots of other members that this node has loaded",
                     "",
                     Numbers::installations));
-
-    static final List<Metric> ALL = DEFINITIONS.stream()
-            .map(each -> each.kind() == Metric.Kind.GAUGE
-                    ? Metric.gauge(each.name(), each.meaning(), each.act(), seen -> each.value(seen.shipping()))
-                    : Metric.counter(each.name(), each.meaning(), each.act(), seen -> each.value(seen.shipping())))
-            .toList();
 
     private final MetricRegistryInfo info;
 
     /** Registers the metrics of a group without file replication. */
     public SnapshotMetrics(RaftGroupMemberId member, Supplier<Numbers> numbers) {
         info = new MetricRegistryInfo(
-                member.toString(), GroupMetrics.APPLICATION, COMPONENT, "Metrics of snapshots between members");
+                member.toString(), APPLICATION, COMPONENT, "Metrics of snapshots between members");
         RatisMetricRegistry registry = MetricRegistries.global().create(info);
         for (Definition each : DEFINITIONS) {
             registry.gauge(each.name(), () -> () -> each.value(numbers.get()));
         }
     }
 
-    private record Definition(
-            Metric.Kind kind, String name, String meaning, String act, ToLongFunction<Numbers> reader) {
+    private static Definition gauge(String name, String meaning, String act, ToLongFunction<Numbers> reader) {
+        return new Definition(false, name, meaning, act, reader);
+    }
+
+    private static Definition counter(String name, String meaning, String act, ToLongFunction<Numbers> reader) {
+        return new Definition(true, name, meaning, act, reader);
+    }
+
+    record Definition(boolean isCounter, String name, String meaning, String act, ToLongFunction<Numbers> reader) {
         long value(Numbers numbers) {
             return reader.applyAsLong(numbers);
         }

@@ -61,7 +61,7 @@ final class SharedParts implements AutoCloseable {
         scheduler = new ThreadScheduler(self + "-serve", responses);
         // A larger pool would start another thread for each check, until it is full.
         secretsThread = new ThreadScheduler(self + "-secrets", 1);
-        responders = responders(self + "-answer-", settings.serve().threads());
+        responders = responders(self + "-answer-", ServeCapacity.threads(settings.serve()));
         boolean whole = false;
         try {
             incoming = new BandwidthLimits<>(scheduler);

@@ -120,6 +120,17 @@ public final class ServeCapacity {
         return unserved.sum();
     }
 
+    /** Returns the number of threads that must call the servers: one for each permit, so that no response waits for a thread. */
+    public static int threads(ServeConfig config) {
+        return config.maxTransfers()
+                + config.maxSmallTransfers()
+                + config.maxRefusals()
+                + MAX_HOLDS
+                + MAX_STRANGERS_REFUSALS
+                + MAX_SESSIONLESS_ANSWERS
+                + 2 * MAX_UNPROVEN_ANSWERS;
+    }
+
     /** The current usage of all groups together. */
     public Usage usage() {
         return new Usage(

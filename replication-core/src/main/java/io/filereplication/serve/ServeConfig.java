@@ -56,20 +56,6 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
         return Math.max(MIN_REFUSALS_PER_PEER, maxTransfersPerPeer);
     }
 
-    /**
-     * Number of threads that must call the servers: one for each concurrent response, so that no response waits for a
-     * thread.
-     */
-    public int threads() {
-        return maxTransfers
-                + maxSmallTransfers
-                + maxRefusals()
-                + ServeCapacity.MAX_HOLDS
-                + ServeCapacity.MAX_STRANGERS_REFUSALS
-                + ServeCapacity.MAX_SESSIONLESS_ANSWERS
-                + 2 * ServeCapacity.MAX_UNPROVEN_ANSWERS;
-    }
-
     private static void range(String name, int value, int max) {
         if (value < 1 || value > max) {
             throw new IllegalArgumentException(name + " is " + value + ", allowed are 1 to " + max);

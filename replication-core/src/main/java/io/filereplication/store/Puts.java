@@ -19,7 +19,6 @@ import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Placed;
-import io.filereplication.store.Store.OpenBytes;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.List;

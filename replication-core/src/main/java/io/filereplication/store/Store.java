@@ -17,7 +17,6 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.KeptFiles.Kept;
-import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -296,18 +295,6 @@ public final class Store implements LocalFiles {
             if (prefixes == null) {
                 in.close();
             }
-        }
-    }
-
-    record OpenBytes(FilePath path, PrefixDigests digests, Disk.Reader in) implements OpenFile {
-        @Override
-        public int read(ByteBuffer target, long position) throws StorageException {
-            return in.read(target, position);
-        }
-
-        @Override
-        public void close() {
-            in.close();
         }
     }
 

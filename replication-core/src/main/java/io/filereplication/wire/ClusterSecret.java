@@ -4,6 +4,8 @@ import java.security.MessageDigest;
 
 /** A secret and its id. Immutable, compared in constant time, never printed. */
 final class ClusterSecret {
+    static final int MIN_BYTES = 32;
+
     static final int MAX_KEY_ID_BYTES = 64;
 
     private final String keyId;
@@ -21,9 +23,9 @@ final class ClusterSecret {
             throw new IllegalArgumentException("A key id of " + keyId.length() + " characters is not valid: use 1 to "
                     + MAX_KEY_ID_BYTES + " letters, digits, dots, underscores or hyphens");
         }
-        if (bytes.length < ClusterSecrets.MIN_SECRET_BYTES) {
-            throw new IllegalArgumentException("A secret has " + bytes.length + " bytes, at least "
-                    + ClusterSecrets.MIN_SECRET_BYTES + " are needed");
+        if (bytes.length < MIN_BYTES) {
+            throw new IllegalArgumentException(
+                    "A secret has " + bytes.length + " bytes, at least " + MIN_BYTES + " are needed");
         }
         this.keyId = keyId;
         this.bytes = bytes.clone();

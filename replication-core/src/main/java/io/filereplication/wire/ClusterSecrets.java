@@ -34,11 +34,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterSecrets {
     /** Minimum length of a secret in bytes. */
-    public static final int MIN_SECRET_BYTES = 32;
+    public static final int MIN_SECRET_BYTES = ClusterSecret.MIN_BYTES;
     /** The environment variable that {@link #fromEnvironment()} reads. */
     public static final String ENVIRONMENT_VARIABLE = "FILEREPLICATION_SECRETS";
     /** Maximum number of secrets. */
-    public static final int MAX_SECRETS = 16;
+    public static final int MAX_SECRETS = SecretsFile.MAX_SECRETS;
 
     /** The source file, or null if the secrets were given directly. */
     private final @Nullable SecretsFile file;

@@ -30,6 +30,8 @@ import org.slf4j.LoggerFactory;
  * continue with the current secrets.
  */
 final class SecretsFile {
+    static final int MAX_SECRETS = 16;
+
     private static final Logger LOG = LoggerFactory.getLogger(SecretsFile.class);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long MAX_BYTES = 64 * 1024;
@@ -170,9 +172,9 @@ final class SecretsFile {
                 throw new IOException("Line " + (i + 1) + " of " + where + ": " + e.getMessage());
             }
         }
-        if (secrets.isEmpty() || secrets.size() > ClusterSecrets.MAX_SECRETS) {
-            throw new IOException("There are " + secrets.size() + " secrets in " + where + ", allowed are 1 to "
-                    + ClusterSecrets.MAX_SECRETS);
+        if (secrets.isEmpty() || secrets.size() > MAX_SECRETS) {
+            throw new IOException(
+                    "There are " + secrets.size() + " secrets in " + where + ", allowed are 1 to " + MAX_SECRETS);
         }
         return List.copyOf(secrets);
     }
@@ -194,7 +196,7 @@ final class SecretsFile {
             throw new IllegalArgumentException("the line must have the form keyId:secret");
         }
         String value = line.substring(colon + 1).strip();
-        boolean hex = value.length() >= 2 * ClusterSecrets.MIN_SECRET_BYTES
+        boolean hex = value.length() >= 2 * ClusterSecret.MIN_BYTES
                 && value.length() % 2 == 0
                 && value.chars().allMatch(c -> Character.digit(c, 16) >= 0 && c < 0x80);
         byte[] bytes;

@@ -421,9 +421,9 @@ class FileServerTest {
         ServeConfig defaults = ServeConfig.defaults();
         assertThat(defaults.maxRefusals()).isEqualTo(24);
         assertThat(defaults.maxRefusalsPerPeer()).isEqualTo(16);
-        assertThat(defaults.threads()).isEqualTo(24 + 4 + 24 + 12 + 4 + 2 + 4 + 4);
+        assertThat(ServeCapacity.threads(defaults)).isEqualTo(24 + 4 + 24 + 12 + 4 + 2 + 4 + 4);
         assertThat(CONFIG.maxRefusals()).isEqualTo(20);
-        assertThat(CONFIG.threads()).isEqualTo(3 + 2 + 20 + 12 + 4 + 2 + 4 + 4);
+        assertThat(ServeCapacity.threads(CONFIG)).isEqualTo(3 + 2 + 20 + 12 + 4 + 2 + 4 + 4);
     }
 
     private interface Step {
