@@ -18,35 +18,43 @@ import org.jspecify.annotations.Nullable;
 final class EffectiveValue {
     private EffectiveValue() {}
 
-    static int number(RaftProperties properties, String key, int preset, Consumer<String> log) {
-        return told(key, parsed(properties, key, "a number", () -> properties.getInt(key, preset)), preset, log);
+    static int number(RaftProperties properties, String key, int defaultValue, Consumer<String> log) {
+        return logged(
+                key,
+                parsed(properties, key, "a number", () -> properties.getInt(key, defaultValue)),
+                defaultValue,
+                log);
     }
 
-    static boolean flag(RaftProperties properties, String key, boolean preset, Consumer<String> log) {
+    static boolean flag(RaftProperties properties, String key, boolean defaultValue, Consumer<String> log) {
         String text = properties.getTrimmed(key);
         if (text != null && !text.equalsIgnoreCase("true") && !text.equalsIgnoreCase("false")) {
             throw invalid(properties, key, "true or false", null);
         }
-        return told(key, properties.getBoolean(key, preset), preset, log);
+        return logged(key, properties.getBoolean(key, defaultValue), defaultValue, log);
     }
 
-    static TimeDuration time(RaftProperties properties, String key, TimeDuration preset, Consumer<String> log) {
+    static TimeDuration time(RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
         TimeDuration value = parsed(
                 properties,
                 key,
                 "a duration such as 500ms, 30s, 5min or 7day",
-                () -> properties.getTimeDuration(key, preset, preset.getUnit()));
+                () -> properties.getTimeDuration(key, defaultValue, defaultValue.getUnit()));
         if (value.isNegative()) {
             throw new IllegalArgumentException(key + " is " + value + ", it must not be negative");
         }
-        return told(key, value, preset, log);
+        return logged(key, value, defaultValue, log);
     }
 
-    static SizeInBytes size(RaftProperties properties, String key, SizeInBytes preset, Consumer<String> log) {
-        return told(
+    static SizeInBytes size(RaftProperties properties, String key, SizeInBytes defaultValue, Consumer<String> log) {
+        return logged(
                 key,
-                parsed(properties, key, "a size such as 500KB or 20MB", () -> properties.getSizeInBytes(key, preset)),
-                preset,
+                parsed(
+                        properties,
+                        key,
+                        "a size such as 500KB or 20MB",
+                        () -> properties.getSizeInBytes(key, defaultValue)),
+                defaultValue,
                 log);
     }
 
@@ -73,8 +81,8 @@ final class EffectiveValue {
         return new IllegalArgumentException(key + " is '" + properties.get(key) + "', which is not " + kind, cause);
     }
 
-    private static <T> T told(String key, T value, T preset, Consumer<String> log) {
-        log.accept(key + " = " + value + (Objects.equals(value, preset) ? " (default)" : " (custom)"));
+    private static <T> T logged(String key, T value, T defaultValue, Consumer<String> log) {
+        log.accept(key + " = " + value + (Objects.equals(value, defaultValue) ? " (default)" : " (custom)"));
         return value;
     }
 }

@@ -17,7 +17,7 @@ import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Polls the state of a group that no event reports: if this node follows the log, new problems of its membership, and the free space. */
+/** Polls the state of a group for which there are no events: the health of Raft, problems of the membership, and the free space. */
 final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
     private static final Duration RAFT_INTERVAL = Duration.ofSeconds(1);
@@ -28,7 +28,7 @@ final class GroupMonitor {
     private final MembershipReport report;
     private final LocalStatus status;
     private final Path storageRoot;
-    private final Scheduler time;
+    private final Scheduler scheduler;
     private final NodeLog log;
     /** Only {@link #pollRaft} uses this field. */
     private volatile List<String> logged = List.of();
@@ -39,15 +39,15 @@ final class GroupMonitor {
         this.report = raft.report();
         this.status = status;
         this.storageRoot = context.settings().storageRoot();
-        this.time = context.scheduler();
+        this.scheduler = context.scheduler();
         this.log = context.log();
     }
 
     /** Call this once. Never blocks. */
     void start() {
         puller.followsLog(followsLog.getAsBoolean());
-        time.schedule(RAFT_INTERVAL, this::pollRaft);
-        time.executeSoon(this::pollDisk);
+        scheduler.schedule(RAFT_INTERVAL, this::pollRaft);
+        scheduler.executeSoon(this::pollDisk);
     }
 
     /** A node that does not follow the log is not caught up. Never blocks. */
@@ -61,7 +61,7 @@ final class GroupMonitor {
                     .filter(problem -> !before.contains(problem))
                     .forEach(problem -> log.warn(LOG, "{}", problem));
         } finally {
-            time.schedule(RAFT_INTERVAL, this::pollRaft);
+            scheduler.schedule(RAFT_INTERVAL, this::pollRaft);
         }
     }
 
@@ -73,7 +73,7 @@ final class GroupMonitor {
         } catch (IOException e) {
             LOG.debug("{}: the free space is unknown", log, e);
         } finally {
-            time.executeAfter(DISK_INTERVAL, this::pollDisk);
+            scheduler.executeAfter(DISK_INTERVAL, this::pollDisk);
         }
     }
 }

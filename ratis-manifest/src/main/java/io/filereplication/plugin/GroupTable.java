@@ -37,10 +37,10 @@ final class GroupTable {
     private final GroupParts.Host host;
 
     /** The reserved ids with their storage roots. */
-    private final Map<RaftGroupId, Path> taken = new HashMap<>();
+    private final Map<RaftGroupId, Path> reserved = new HashMap<>();
 
-    /** Groups that had a Raft directory when they were added. They must start again, also with settings that new groups are refused. */
-    private final Set<RaftGroupId> older = new HashSet<>();
+    /** Groups that had a Raft directory when they were added. They must start again, also with settings that are rejected for new groups. */
+    private final Set<RaftGroupId> existing = new HashSet<>();
 
     private final Map<RaftGroupId, ReplicatedGroup> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
@@ -71,7 +71,7 @@ final class GroupTable {
             NodeChecks.apart(root, raftDirectory);
         }
         awaitClosed(id);
-        take(id, root, hasRaftDirectory(id));
+        reserve(id, root, hasRaftDirectory(id));
         GroupParts opened = null;
         try {
             opened = GroupParts.open(host, settings, enrollment, () -> {
@@ -79,7 +79,7 @@ final class GroupTable {
             });
         } finally {
             if (opened == null) {
-                free(id);
+                release(id);
             }
         }
         boolean isStarted;
@@ -108,22 +108,22 @@ final class GroupTable {
         }
     }
 
-    private synchronized void take(RaftGroupId id, Path root, boolean isOlder) {
+    private synchronized void reserve(RaftGroupId id, Path root, boolean isExisting) {
         if (closed) {
             throw new IllegalStateException("The plugin is closed");
         }
-        if (taken.containsKey(id)) {
+        if (reserved.containsKey(id)) {
             throw new IllegalArgumentException("Group " + id + " was added twice");
         }
-        taken.forEach((other, otherRoot) -> {
+        reserved.forEach((other, otherRoot) -> {
             if (root.startsWith(otherRoot) || otherRoot.startsWith(root)) {
                 throw new IllegalArgumentException("The storage roots " + root + " of group " + id + " and " + otherRoot
                         + " of group " + other + " must not be inside one another: give each a directory of its own");
             }
         });
-        taken.put(id, root);
-        if (isOlder) {
-            older.add(id);
+        reserved.put(id, root);
+        if (isExisting) {
+            existing.add(id);
         }
     }
 
@@ -133,12 +133,12 @@ final class GroupTable {
                         Files.isDirectory(directory.resolve(id.getUuid().toString())));
     }
 
-    private synchronized boolean isOlder(RaftGroupId id) {
-        return older.contains(id);
+    private synchronized boolean isExisting(RaftGroupId id) {
+        return existing.contains(id);
     }
 
-    private synchronized void free(RaftGroupId id) {
-        taken.remove(id);
+    private synchronized void release(RaftGroupId id) {
+        reserved.remove(id);
     }
 
     synchronized @Nullable ReplicatedGroup handle(RaftGroupId id) {
@@ -166,7 +166,7 @@ final class GroupTable {
     /**
      * Returns a stand-in for a group that has no state machine, but that the server finds on its disk while it starts.
      *
-     * @throws IllegalArgumentException if somebody wants the server to serve the group
+     * @throws IllegalArgumentException if the server was told to serve the group
      */
     StateMachine leftOver(RaftGroupId id) {
         boolean isFound = server.get() == null && hasRaftDirectory(id);
@@ -194,7 +194,7 @@ final class GroupTable {
                 } catch (IOException e) {
                     LOG.debug("{}: group {} is not served", server.getId(), id, e);
                 } catch (IllegalArgumentException e) {
-                    if (!isOlder(id)) {
+                    if (!isExisting(id)) {
                         throw e;
                     }
                     LOG.error("{}: {}", server.getId(), e.getMessage());
@@ -255,7 +255,7 @@ final class GroupTable {
         } finally {
             synchronized (this) {
                 closing.remove(id);
-                taken.remove(id);
+                reserved.remove(id);
             }
             done.complete(null);
         }

@@ -81,7 +81,7 @@ final class RatisGroup implements MemberChange.Group {
     private final Parameters parameters;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
-    /** Made for the first request, and reused for the next ones, because it learns who leads. */
+    /** Made for the first request, and reused for the next ones, because it caches the leader. */
     private @Nullable RaftClient client;
 
     RatisGroup(GroupContext context, Manifest manifest, GroupRaft raft, GroupFiles files, GroupStatus status) {
@@ -127,7 +127,7 @@ final class RatisGroup implements MemberChange.Group {
                             + " does not serve this group: start it with the same group as the members (node.group)",
                     e);
         } catch (IOException e) {
-            throw new IOException(silent + ": " + why(e), e);
+            throw new IOException(silent + ": " + rootCause(e), e);
         }
     }
 
@@ -321,7 +321,7 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     /** Returns the root cause. Ratis wraps it in a message about its number of attempts. */
-    private static String why(IOException failure) {
+    private static String rootCause(IOException failure) {
         Throwable root = Reasons.root(failure);
         // Ratis's message about a timeout describes its request.
         return root instanceof TimeoutIOException || root instanceof TimeoutException

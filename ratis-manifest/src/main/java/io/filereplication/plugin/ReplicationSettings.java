@@ -25,12 +25,12 @@ import org.apache.ratis.util.TimeDuration;
  */
 final class ReplicationSettings {
     /** Enough for a change of one file, and twice what Ratis adds to a log entry. */
-    private static final int LEAST_ENTRY_LIMIT = 64 * 1024;
+    private static final int MIN_ENTRY_LIMIT = 64 * 1024;
 
     /** A fetch fails after this time without progress. */
     private static final Duration FETCH_TIMEOUT = FetchConfig.defaults().progressTimeout();
     /** Bytes per second that bring one chunk within {@link #FETCH_TIMEOUT}. */
-    private static final long LEAST_BANDWIDTH = PrefixDigests.CHUNK_BYTES / FETCH_TIMEOUT.toSeconds() + 1;
+    private static final long MIN_BANDWIDTH = PrefixDigests.CHUNK_BYTES / FETCH_TIMEOUT.toSeconds() + 1;
 
     private final PullerConfig.Builder pull;
     private final ServeConfig serve;
@@ -102,19 +102,19 @@ final class ReplicationSettings {
         PullerConfig.Builder to = PullerConfig.defaults()
                 .selfNodeId(self)
                 .unavailableBlocksReadiness(FileReplicationConfigKeys.Pull.unavailableBlocksReadiness(properties, log));
-        take(
+        applySetting(
                 FileReplicationConfigKeys.Pull.WORKERS_KEY,
                 FileReplicationConfigKeys.Pull.workers(properties, log),
                 value -> to.workers(value).build());
-        take(
+        applySetting(
                 FileReplicationConfigKeys.CatchUp.INTERVAL_KEY,
                 duration(FileReplicationConfigKeys.CatchUp.interval(properties, log)),
                 value -> to.catchUpInterval(value).build());
-        take(
+        applySetting(
                 FileReplicationConfigKeys.Scrub.INTERVAL_KEY,
                 duration(FileReplicationConfigKeys.Scrub.interval(properties, log)),
                 value -> to.scrubInterval(value).build());
-        take(
+        applySetting(
                 FileReplicationConfigKeys.Scrub.RATE_KEY,
                 FileReplicationConfigKeys.Scrub.rate(properties, log).getSize(),
                 value -> to.scrubBytesPerSecond(value).build());
@@ -122,7 +122,7 @@ final class ReplicationSettings {
     }
 
     /** Passes a value to a part. If the part rejects the value, the error names the setting. */
-    private static <T, R> R take(String key, T value, Function<T, R> part) {
+    private static <T, R> R applySetting(String key, T value, Function<T, R> part) {
         try {
             return part.apply(value);
         } catch (IllegalArgumentException e) {
@@ -132,15 +132,15 @@ final class ReplicationSettings {
 
     /** Reads the limits of serving. All groups of a server share them. */
     private ServeConfig serve(RaftProperties properties) {
-        return take(
+        return applySetting(
                 FileReplicationConfigKeys.Serve.TRANSFERS_KEY,
                 FileReplicationConfigKeys.Serve.transfers(properties, log),
                 ServeConfig::of);
     }
 
     private static Limits limits(String nodeKey, OptionalLong node, String peerKey, OptionalLong eachPeer) {
-        passesAChunk(nodeKey, node);
-        passesAChunk(peerKey, eachPeer);
+        requireChunkWithinTimeout(nodeKey, node);
+        requireChunkWithinTimeout(peerKey, eachPeer);
         if (node.isPresent() && eachPeer.isPresent() && eachPeer.getAsLong() > node.getAsLong()) {
             throw new IllegalArgumentException(peerKey + " is " + eachPeer.getAsLong() + ", which is more than "
                     + nodeKey + ", " + node.getAsLong());
@@ -148,11 +148,11 @@ final class ReplicationSettings {
         return new Limits(node, eachPeer);
     }
 
-    private static void passesAChunk(String key, OptionalLong bytesPerSecond) {
-        if (bytesPerSecond.isPresent() && bytesPerSecond.getAsLong() < LEAST_BANDWIDTH) {
+    private static void requireChunkWithinTimeout(String key, OptionalLong bytesPerSecond) {
+        if (bytesPerSecond.isPresent() && bytesPerSecond.getAsLong() < MIN_BANDWIDTH) {
             throw new IllegalArgumentException(key + " is " + bytesPerSecond.getAsLong()
                     + " bytes per second, but a fetch fails if 1 MiB takes longer than " + FETCH_TIMEOUT.toSeconds()
-                    + " s: set it to at least " + LEAST_BANDWIDTH + ", or leave it out for no limit");
+                    + " s: set it to at least " + MIN_BANDWIDTH + ", or leave it out for no limit");
         }
     }
 
@@ -161,11 +161,11 @@ final class ReplicationSettings {
         WriterSettings defaults = WriterSettings.defaults();
         long limit =
                 RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties).getSize();
-        if (limit < LEAST_ENTRY_LIMIT) {
+        if (limit < MIN_ENTRY_LIMIT) {
             throw new IllegalArgumentException(RaftServerConfigKeys.Log.Appender.BUFFER_BYTE_LIMIT_KEY + " is " + limit
-                    + ", but log entries of the manifest need " + LEAST_ENTRY_LIMIT + ": raise it");
+                    + ", but log entries of the manifest need " + MIN_ENTRY_LIMIT + ": raise it");
         }
-        return defaults.withEntryBytes((int) Math.min(defaults.maxEntryBytes(), limit - LEAST_ENTRY_LIMIT / 2));
+        return defaults.withEntryBytes((int) Math.min(defaults.maxEntryBytes(), limit - MIN_ENTRY_LIMIT / 2));
     }
 
     private static Duration duration(TimeDuration value) {

@@ -16,10 +16,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 
-/**
- * The parts that all groups of a server share: settings, secrets, bandwidth, permits, and the threads for responses.
- * Closed after the groups.
- */
+/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, and threads. Closed after the groups. */
 final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
@@ -55,14 +52,14 @@ final class SharedParts implements AutoCloseable {
         this.secrets = secrets;
         groupThreads = new SharedThreads(self + "-groups");
         applicationThreads = new WorkerPool(self + "-callbacks");
-        // These threads tell waiting peers that a response takes time. A peer that does not read can block its thread.
-        // So there is one thread for each response. Idle threads end.
-        int responses = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
-        scheduler = new ThreadScheduler(self + "-serve", responses);
+        // These threads send keep-alives to waiting peers. A peer that does not read can block such a thread,
+        // so there is one for each transfer.
+        int transfers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
+        scheduler = new ThreadScheduler(self + "-serve", transfers);
         // A larger pool would start another thread for each check, until it is full.
         secretsThread = new ThreadScheduler(self + "-secrets", 1);
-        responders = responders(self + "-answer-", ServeCapacity.threads(settings.serve()));
-        boolean whole = false;
+        responders = newResponders(self + "-answer-", ServeCapacity.threads(settings.serve()));
+        boolean isComplete = false;
         try {
             incoming = new BandwidthLimits<>(scheduler);
             incoming.limit(settings.incoming().node(), settings.incoming().eachPeer());
@@ -70,19 +67,16 @@ final class SharedParts implements AutoCloseable {
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
             secretsThread.execute(this::watchSecrets);
-            whole = true;
+            isComplete = true;
         } finally {
-            if (!whole) {
+            if (!isComplete) {
                 scheduler.close();
             }
         }
     }
 
-    /**
-     * Creates one thread for each response that can be in progress. There is no queue: an excess response runs on
-     * Ratis's thread.
-     */
-    private static ThreadPoolExecutor responders(String name, int threads) {
+    /** Creates one thread for each concurrent response. No response waits for a thread: an excess one runs on Ratis's thread. */
+    private static ThreadPoolExecutor newResponders(String name, int threads) {
         AtomicInteger created = new AtomicInteger();
         return new ThreadPoolExecutor(0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
             Thread thread = new Thread(task, name + created.incrementAndGet());
@@ -140,7 +134,7 @@ final class SharedParts implements AutoCloseable {
         return capacity;
     }
 
-    /** Writes the responses to peers. Rejects a task if all threads are busy. */
+    /** Sends the responses to peers. Rejects a task if all threads are busy. */
     Executor responders() {
         return responders;
     }

@@ -62,14 +62,14 @@ final class TlsFiles {
                 .forEach(conf -> {
                     File trust = conf == null ? null : trust(conf);
                     if (trust != null && checked.add(List.of(trust))) {
-                        certificates(TRUST, trust);
+                        checkCertificates(TRUST, trust);
                     }
                     TlsConf.KeyManagerConf own = conf == null ? null : conf.getKeyManager();
                     if (own != null && own.getKeyManager() == null && own.isFileBased()) {
                         File key = own.getPrivateKey().getFile();
                         File certificate = own.getKeyCertificates().getFile();
                         if (checked.add(List.of(key, certificate))) {
-                            own(key, certificate, warnings);
+                            checkKeyPair(key, certificate, warnings);
                         }
                     }
                 });
@@ -82,7 +82,7 @@ final class TlsFiles {
     }
 
     /** Reads certificates in the same way as Ratis. */
-    private static void certificates(String what, File file) {
+    private static void checkCertificates(String what, File file) {
         try {
             SslContextBuilder.forClient().trustManager(file);
         } catch (IllegalArgumentException e) {
@@ -94,8 +94,8 @@ final class TlsFiles {
         }
     }
 
-    private static void own(File key, File certificate, Consumer<String> warnings) {
-        certificates(CERTIFICATE, certificate);
+    private static void checkKeyPair(File key, File certificate, Consumer<String> warnings) {
+        checkCertificates(CERTIFICATE, certificate);
         try {
             SslContextBuilder.forServer(certificate, key);
         } catch (IllegalArgumentException e) {
@@ -105,11 +105,11 @@ final class TlsFiles {
             X509Certificate first =
                     (X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(in);
             Matcher pem = PKCS8.matcher(text(key));
-            if (pem.find() && !belongTogether(Base64.getMimeDecoder().decode(pem.group(1)), first.getPublicKey())) {
+            if (pem.find() && !isKeyPair(Base64.getMimeDecoder().decode(pem.group(1)), first.getPublicKey())) {
                 throw new IllegalArgumentException(KEY + key + " does not belong to the certificate " + certificate
                         + " (node.tls.certificate): name the key with which this certificate was requested");
             }
-            valid(certificate, first, warnings);
+            warnIfNotValid(certificate, first, warnings);
         } catch (IOException | CertificateException e) {
             // Ratis can read the file, so the form is only unknown here.
             warnings.accept(CERTIFICATE + certificate + " could not be compared with its key: " + e.getMessage());
@@ -117,7 +117,7 @@ final class TlsFiles {
     }
 
     /** Only warns, because members accept a certificate that they trust by itself, whatever its dates. */
-    private static void valid(File file, X509Certificate certificate, Consumer<String> warnings) {
+    private static void warnIfNotValid(File file, X509Certificate certificate, Consumer<String> warnings) {
         try {
             certificate.checkValidity();
         } catch (CertificateExpiredException | CertificateNotYetValidException e) {
@@ -151,7 +151,7 @@ final class TlsFiles {
     }
 
     /** Returns false if the certificate's public key does not verify what the private key signs. */
-    private static boolean belongTogether(byte[] pkcs8, PublicKey certified) {
+    private static boolean isKeyPair(byte[] pkcs8, PublicKey certified) {
         String algorithm = SIGNATURES.get(certified.getAlgorithm());
         if (algorithm == null) {
             return true;

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A group that is begun twice, on real servers: a node asks the others before it believes its list, and two histories never mix. */
+/** Split brain on real servers: a node polls the other members before it bootstraps, and two histories never mix. */
 class BootstrapNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
@@ -61,8 +61,8 @@ class BootstrapNodeTest {
         started.forEach(FileReplicationNode::close);
     }
 
-    private FileReplicationNode start(int number, List<RaftPeer> listed, Duration patience) throws IOException {
-        return start(settings(number, listed).setBootstrapTimeout(patience));
+    private FileReplicationNode start(int number, List<RaftPeer> listed, Duration timeout) throws IOException {
+        return start(settings(number, listed).setBootstrapTimeout(timeout));
     }
 
     private FileReplicationNode.Builder settings(int number, List<RaftPeer> listed) {
@@ -108,7 +108,7 @@ class BootstrapNodeTest {
 
     /** The operator grows a group of one by editing the lists. The one node happens to be down. */
     @Test
-    void newNodesWaitForTheListedMemberAndRefuseIfItHasTheGroupWithoutThem() throws Exception {
+    void newNodesWaitForTheListedMemberAndRejectIfItHasTheGroupWithoutThem() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");
         }
@@ -145,13 +145,13 @@ class BootstrapNodeTest {
 
     /** Ratis starts a node only with a list that has this node. So a program may list it before it adds it. */
     @Test
-    void aRefusedNodeTakesPartAsSoonAsTheGroupAddsIt() throws Exception {
+    void aRejectedNodeTakesPartAsSoonAsTheGroupAddsIt() throws Exception {
         FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
         put(first, "old");
         FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
         awaitRefusal(second, "member add");
-        // From its second term on, Ratis would answer that the candidate must close itself.
-        awaitRefusedVote(second, peers.get(0), "n2 is not a member");
+        // From its second term on, Ratis would reply that the candidate must close itself.
+        awaitRejectedVote(second, peers.get(0), "n2 is not a member");
 
         assertThat(first.group().changeMembers().add(peers.get(1), LIMIT))
                 .containsExactlyElementsOf(peers.subList(0, 2));
@@ -166,7 +166,7 @@ class BootstrapNodeTest {
 
     /** A leader sends its log before it makes a node a member. The node stops in between, and starts with its whole list again. */
     @Test
-    void aNodeThatIsRestartedWhileItJoinsAsksAgain() throws Exception {
+    void aNodeThatIsRestartedWhileItJoinsRepeatsItsRequest() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");
         }
@@ -204,7 +204,7 @@ class BootstrapNodeTest {
         }
     }
 
-    /** Two of three nodes lose their disks and begin again while the third is down. */
+    /** Two of three nodes lose their disks and bootstrap again while the third is down. */
     @Test
     void twoHistoriesNeverMixAndEachSideNamesTheOther() throws Exception {
         for (int number = 1; number <= 3; number++) {
@@ -232,7 +232,7 @@ class BootstrapNodeTest {
         put(third, "newer");
 
         first.plugin().close(); // the first half of each stop
-        awaitRefusedVote(third, peers.get(0), "another history");
+        awaitRejectedVote(third, peers.get(0), "another history");
     }
 
     /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
@@ -273,7 +273,7 @@ class BootstrapNodeTest {
         put(started.get(0), "new");
 
         empty.plugin().close(); // the first half of each stop
-        awaitRefusedVote(started.get(0), peers.get(2), "must not vote again");
+        awaitRejectedVote(started.get(0), peers.get(2), "must not vote again");
         assertThat(empty.server().getDivision(group).getRaftLog().getNextIndex())
                 .isZero();
         empty.close();
@@ -297,7 +297,7 @@ class BootstrapNodeTest {
 
         start(1, peers.subList(0, 1), LIMIT);
 
-        awaitRefusedVote(second, peers.get(0), "must not vote again");
+        awaitRejectedVote(second, peers.get(0), "must not vote again");
         assertThat(started.get(2).refusal()).get().asString().contains("its group had more");
     }
 
@@ -314,7 +314,7 @@ class BootstrapNodeTest {
         FileReplicationNode second = start(2, peers, Duration.ZERO);
         FileReplicationNode third = start(3, peers, Duration.ofHours(1));
 
-        awaitRefusedVote(third, peers.get(1), "n3 must not lead");
+        awaitRejectedVote(third, peers.get(1), "n3 must not lead");
 
         start(1, peers, LIMIT);
         await().atMost(LIMIT)
@@ -322,13 +322,13 @@ class BootstrapNodeTest {
                         .anyMatch(problem -> problem.contains("waits until the group of n1 has a leader")));
     }
 
-    private void awaitRefusedVote(FileReplicationNode from, RaftPeer to, String reason) {
+    private void awaitRejectedVote(FileReplicationNode from, RaftPeer to, String reason) {
         await().atMost(LIMIT)
                 .untilAsserted(
-                        () -> assertThatThrownBy(() -> askForVote(from, to)).hasStackTraceContaining(reason));
+                        () -> assertThatThrownBy(() -> requestVote(from, to)).hasStackTraceContaining(reason));
     }
 
-    private void askForVote(FileReplicationNode from, RaftPeer to) throws IOException {
+    private void requestVote(FileReplicationNode from, RaftPeer to) throws IOException {
         from.server()
                 .getServerRpc()
                 .requestVote(RequestVoteRequestProto.newBuilder()

@@ -304,7 +304,7 @@ class DamagedLogNodeTest {
     }
 
     @Test
-    void aJoiningNodeWhoseGroupRatisHasClosedAsksForARestart() throws Exception {
+    void aJoiningNodeWhoseGroupRatisHasClosedRequestsARestart() throws Exception {
         stop(3);
         nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);
         stop(1);

@@ -130,7 +130,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void addressesThatNoMemberCanFindAreRefusedWithTheirReason() {
+    void addressesThatNoMemberCanFindAreRejectedWithTheirReason() {
         RaftPeer.Builder peer = RaftPeer.newBuilder(self);
         RaftPeer other = RaftPeer.newBuilder(self).setId("n2").build();
 
@@ -218,7 +218,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAShortSecret() {
+    void rejectsAShortSecret() {
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> ClusterSecrets.of("k", new byte[31]))
                 .withMessageContaining("31")
@@ -226,7 +226,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesFilesInsideTheRaftDirectoryAndTheOtherWayRound() {
+    void rejectsFilesInsideTheRaftDirectoryAndTheOtherWayRound() {
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> builder()
                         .setStorageRoot(directory.resolve("raft/files"))
@@ -241,7 +241,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesADisabledDataStream() {
+    void rejectsADisabledDataStream() {
         RaftProperties properties = new RaftProperties();
         properties.set(RaftConfigKeys.DataStream.TYPE_KEY, "DISABLED");
         assertThatIllegalArgumentException()
@@ -251,7 +251,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesASettingWithWhichRatisLosesLogEntries() {
+    void rejectsASettingWithWhichRatisLosesLogEntries() {
         RaftProperties properties = new RaftProperties();
         RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, true);
         assertThatIllegalArgumentException()
@@ -276,7 +276,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesATransportWithoutCorrectionsUnlessTheNodeHasARaftLog() throws Exception {
+    void rejectsATransportWithoutCorrectionsUnlessTheNodeHasARaftLog() throws Exception {
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         assertThatIllegalArgumentException()
@@ -290,7 +290,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAPeerWithoutADataStreamAddress() {
+    void rejectsAPeerWithoutADataStreamAddress() {
         RaftPeer other =
                 RaftPeer.newBuilder().setId("n2").setAddress("127.0.0.1:1").build();
         assertThatIllegalArgumentException()
@@ -301,7 +301,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesToListenBeyondLoopbackWithoutMutualTls() {
+    void rejectsToListenBeyondLoopbackWithoutMutualTls() {
         RaftPeer open = RaftPeer.newBuilder(self)
                 .setAddress("0.0.0.0:" + FreePorts.next())
                 .build();
@@ -313,7 +313,7 @@ class FileReplicationNodeTest {
 
     /** Ratis opens the admin port and the client port on all network interfaces. */
     @Test
-    void refusesFurtherGrpcPortsBeyondLoopbackWithoutMutualTls() {
+    void rejectsFurtherGrpcPortsBeyondLoopbackWithoutMutualTls() {
         RaftProperties admin = new RaftProperties();
         GrpcConfigKeys.Admin.setPort(admin, FreePorts.next());
         RaftProperties client = new RaftProperties();
@@ -327,7 +327,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAPortInUseAndLeavesNothingHalfStarted() throws Exception {
+    void rejectsAPortInUseAndLeavesNothingHalfStarted() throws Exception {
         for (String address : new String[] {self.getAddress(), self.getDataStreamAddress()}) {
             try (ServerSocket taken = new ServerSocket()) {
                 taken.bind(new InetSocketAddress(
@@ -369,7 +369,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesOnePortForTwoPurposes() {
+    void rejectsOnePortForTwoPurposes() {
         RaftPeer samePort = RaftPeer.newBuilder(self)
                 .setDataStreamAddress(self.getAddress())
                 .build();
@@ -432,7 +432,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAPortInUseThatOnlyThePropertiesName() throws Exception {
+    void rejectsAPortInUseThatOnlyThePropertiesName() throws Exception {
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             RaftProperties admin = new RaftProperties();
             GrpcConfigKeys.Admin.setHost(admin, "127.0.0.1");
@@ -448,7 +448,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAnotherRaftDirectoryInTheProperties() {
+    void rejectsAnotherRaftDirectoryInTheProperties() {
         RaftProperties properties = new RaftProperties();
         properties.set(RaftServerConfigKeys.STORAGE_DIR_KEY, "/elsewhere");
         assertThatIllegalArgumentException()
@@ -458,7 +458,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAStorageRootThatIsInUse() throws Exception {
+    void rejectsAStorageRootThatIsInUse() throws Exception {
         RaftPeer other = RaftPeer.newBuilder()
                 .setId("n2")
                 .setAddress("127.0.0.1:" + FreePorts.next())
@@ -477,7 +477,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesSettingsThatContradictEachOther() {
+    void rejectsSettingsThatContradictEachOther() {
         RaftProperties properties = new RaftProperties();
         FileReplicationConfigKeys.Bandwidth.setOut(properties, SizeInBytes.valueOf("1MB"));
         FileReplicationConfigKeys.Bandwidth.setOutPerPeer(properties, SizeInBytes.valueOf("2MB"));
@@ -488,7 +488,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesABandwidthOfZero() {
+    void rejectsABandwidthOfZero() {
         RaftProperties properties = new RaftProperties();
         FileReplicationConfigKeys.Bandwidth.setOutPerPeer(properties, SizeInBytes.valueOf(0));
         assertThatIllegalArgumentException()
@@ -497,7 +497,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void refusesAPathThatBreaksTheRules() {
+    void rejectsAPathThatBreaksTheRules() {
         assertThatThrownBy(() -> FilePath.of("../outside"))
                 .isInstanceOf(InvalidFilePathException.class)
                 .hasMessageContaining("../outside");

@@ -50,7 +50,7 @@ class FollowerLogTest {
 
     private static final long SECOND_TERM = 2_000;
 
-    /** Where Ratis's thread that writes the log begins. */
+    /** The entry point of Ratis's log worker. */
     private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
 
     @TempDir
@@ -81,7 +81,7 @@ class FollowerLogTest {
                 .setStorageRoot(directory.resolve("files"))
                 .setRaftDirectory(directory.resolve("raft"))
                 .setSecrets(ClusterSecrets.of("test", SECRET))
-                .setBootstrapTimeout(Duration.ZERO) // the other members never answer
+                .setBootstrapTimeout(Duration.ZERO) // the other members never respond
                 .build();
         node.start();
         channel = NettyChannelBuilder.forTarget(peers.get(0).getAddress())
@@ -128,8 +128,8 @@ class FollowerLogTest {
             LogEntryProto second = configuration(FIRST_TERM, i + 1);
             send(FIRST_TERM, previous, first);
             send(FIRST_TERM, previous, first, second);
-            assertThat(answer()).isEqualTo(AppendResult.SUCCESS);
-            assertThat(answer()).isEqualTo(AppendResult.SUCCESS);
+            assertThat(nextReply()).isEqualTo(AppendResult.SUCCESS);
+            assertThat(nextReply()).isEqualTo(AppendResult.SUCCESS);
 
             assertThat(ask(FIRST_TERM, second)).as("entry %s is there", i + 1).isEqualTo(AppendResult.SUCCESS);
             previous = second;
@@ -154,7 +154,7 @@ class FollowerLogTest {
             send(SECOND_TERM, first, second);
             connect();
             send(SECOND_TERM, first, second);
-            assertThat(List.of(answer(), answer())).containsOnly(AppendResult.INCONSISTENCY);
+            assertThat(List.of(nextReply(), nextReply())).containsOnly(AppendResult.INCONSISTENCY);
 
             disk.countDown();
             assertThat(ask(SECOND_TERM, second, configuration(SECOND_TERM, 2))).isEqualTo(AppendResult.SUCCESS);
@@ -209,7 +209,7 @@ class FollowerLogTest {
 
     private AppendResult ask(long term, @Nullable LogEntryProto previous, LogEntryProto... entries) throws Exception {
         send(term, previous, entries);
-        return answer();
+        return nextReply();
     }
 
     /** Sends the entries that follow {@code previous}, or the first entries of the log. */
@@ -231,7 +231,7 @@ class FollowerLogTest {
         requests.onNext(request.build());
     }
 
-    private AppendResult answer() throws InterruptedException {
+    private AppendResult nextReply() throws InterruptedException {
         AppendEntriesReplyProto reply = replies.poll(60, TimeUnit.SECONDS);
         assertThat(reply).isNotNull();
         return reply.getResult();

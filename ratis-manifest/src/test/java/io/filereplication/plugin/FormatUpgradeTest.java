@@ -29,7 +29,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Node n1 looks at a rolling upgrade to a build that understands a newer log format, and at the way back. */
+/** A rolling upgrade to a build with a newer log format, and its rollback, as seen by node n1. */
 final class FormatUpgradeTest {
     private static final NodeId SELF = NodeId.of("n1");
     private static final NodeId OTHER = NodeId.of("n2");
@@ -96,14 +96,14 @@ final class FormatUpgradeTest {
         assertThat(manifest.session(OTHER).format()).isEqualTo(format);
     }
 
-    private void lookAfter(Duration later, boolean isLeader) throws IOException {
+    private void checkAfter(Duration later, boolean isLeader) throws IOException {
         now = now.plus(later);
         upgrade.poll(isLeader);
         scheduler.runAll();
     }
 
-    private void lookAfterHours(int hours) throws IOException {
-        lookAfter(Duration.ofHours(hours), true);
+    private void checkAfterHours(int hours) throws IOException {
+        checkAfter(Duration.ofHours(hours), true);
     }
 
     @BeforeEach
@@ -115,84 +115,84 @@ final class FormatUpgradeTest {
     @Test
     void aFormatIsEnabledADayAfterEveryMemberUnderstandsIt() throws Exception {
         startOther(OLD);
-        lookAfterHours(0);
-        lookAfterHours(48);
+        checkAfterHours(0);
+        checkAfterHours(48);
         startOther(NEW);
-        lookAfterHours(0);
-        lookAfterHours(23);
+        checkAfterHours(0);
+        checkAfterHours(23);
         assertThat(enabled).isEmpty();
 
-        lookAfterHours(1);
+        checkAfterHours(1);
         assertThat(enabled).containsExactly(NEW);
     }
 
     @Test
     void aNewLeaderAndARestartDoNotBeginTheDayAgain() throws Exception {
-        lookAfter(Duration.ZERO, false);
+        checkAfter(Duration.ZERO, false);
         for (int restart = 0; restart < 3; restart++) {
-            lookAfter(Duration.ofHours(6), false);
+            checkAfter(Duration.ofHours(6), false);
             start(NEW);
             startOther(NEW);
         }
-        lookAfter(Duration.ofHours(6), false);
+        checkAfter(Duration.ofHours(6), false);
         assertThat(enabled).as("another node leads").isEmpty();
 
-        lookAfterHours(0);
+        checkAfterHours(0);
         assertThat(enabled).containsExactly(NEW);
     }
 
-    /** Otherwise the second attempt to upgrade would leave no room to go back. */
+    /** Otherwise the second attempt to upgrade would leave no time for a rollback. */
     @Test
     void theDayBeginsAgainAfterAMemberHasReturnedToTheOldBuild() throws Exception {
-        lookAfterHours(0);
-        lookAfterHours(20);
+        checkAfterHours(0);
+        checkAfterHours(20);
         startOther(OLD);
-        lookAfterHours(1);
+        checkAfterHours(1);
         start(NEW);
         startOther(NEW);
-        lookAfterHours(1);
-        lookAfterHours(20);
+        checkAfterHours(1);
+        checkAfterHours(20);
         assertThat(enabled).isEmpty();
 
         // The old build does not touch this node's file.
         start(OLD);
         start(NEW);
-        lookAfterHours(1);
-        lookAfterHours(20);
+        checkAfterHours(1);
+        checkAfterHours(20);
         assertThat(enabled).isEmpty();
 
-        lookAfterHours(4);
+        checkAfterHours(4);
         assertThat(enabled).containsExactly(NEW);
     }
 
     @Test
     void aMemberThatHasNotWrittenYetDelaysTheFormatButDoesNotBeginTheDayAgain() throws Exception {
-        lookAfterHours(0);
+        checkAfterHours(0);
         members = Set.of(SELF, OTHER, NodeId.of("n3"));
-        lookAfterHours(25);
+        checkAfterHours(25);
         assertThat(enabled).isEmpty();
 
         members = Set.of();
-        lookAfterHours(1);
+        checkAfterHours(1);
         assertThat(enabled).as("the members are not known").isEmpty();
 
         members = Set.of(SELF, OTHER);
-        lookAfterHours(1);
+        checkAfterHours(1);
         assertThat(enabled).containsExactly(NEW);
     }
 
     @Test
     void theDayBeginsAgainIfItsFileIsDamagedOrTheClockWentBack() throws Exception {
-        lookAfterHours(0);
+        checkAfterHours(0);
         Files.writeString(directory.resolve("upgrade"), "2 yesterday");
         start(NEW);
-        lookAfterHours(25);
+        checkAfterHours(25);
         assertThat(enabled).isEmpty();
 
-        lookAfterHours(-48);
-        lookAfterHours(23);
+        checkAfterHours(-48);
+        checkAfterHours(23);
         assertThat(enabled).isEmpty();
-        lookAfterHours(1);
+        checkAfterHours(1);
         assertThat(enabled).containsExactly(NEW);
     }
 

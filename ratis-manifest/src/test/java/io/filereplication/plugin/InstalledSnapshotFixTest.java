@@ -99,7 +99,7 @@ class InstalledSnapshotFixTest {
         assertThat(stateOfTheOtherServer(true)).containsExactly("kept 1", "kept 2", "kept 4");
     }
 
-    /** If this test fails, Ratis has mended its error, and {@link InstalledSnapshotFix} can be deleted. */
+    /** If this test fails, Ratis has fixed its bug, and {@link InstalledSnapshotFix} can be deleted. */
     @Test
     void withoutTheFixTheOtherServerAppliesWhatWasNeverCommitted() throws Exception {
         assertThat(stateOfTheOtherServer(false)).contains("lost 1", "lost 2");
@@ -212,12 +212,12 @@ class InstalledSnapshotFixTest {
         if (previous != null) {
             request.setPreviousLog(TermIndex.valueOf(previous).toProto());
         }
-        Answer<AppendEntriesReplyProto> answer = new Answer<>();
-        RaftServerProtocolServiceGrpc.newStub(channel(to)).appendEntries(answer).onNext(request.build());
-        return answer.get(60, TimeUnit.SECONDS).getResult();
+        FirstReply<AppendEntriesReplyProto> reply = new FirstReply<>();
+        RaftServerProtocolServiceGrpc.newStub(channel(to)).appendEntries(reply).onNext(request.build());
+        return reply.get(60, TimeUnit.SECONDS).getResult();
     }
 
-    /** Sends a snapshot that ends with {@code last}. Returns null if the server refuses it, because it has work to do first. */
+    /** Sends a snapshot that ends with {@code last}. Returns null if the server rejects it, because it has work to do first. */
     private @Nullable InstallSnapshotResult install(RaftServer to, LogEntryProto last, String words) throws Exception {
         ByteString bytes = ByteString.copyFromUtf8(words);
         byte[] digest = MessageDigest.getInstance("MD5").digest(bytes.toByteArray());
@@ -240,12 +240,12 @@ class InstalledSnapshotFixTest {
         if (last.hasConfigurationEntry()) {
             request.setLastRaftConfigurationLogEntryProto(last);
         }
-        Answer<InstallSnapshotReplyProto> answer = new Answer<>();
+        FirstReply<InstallSnapshotReplyProto> reply = new FirstReply<>();
         RaftServerProtocolServiceGrpc.newStub(channel(to))
-                .installSnapshot(answer)
+                .installSnapshot(reply)
                 .onNext(request.build());
         try {
-            return answer.get(60, TimeUnit.SECONDS).getResult();
+            return reply.get(60, TimeUnit.SECONDS).getResult();
         } catch (ExecutionException e) {
             return null;
         }
@@ -288,11 +288,11 @@ class InstalledSnapshotFixTest {
                 .build();
     }
 
-    /** The first answer of a stream, or its error. */
-    private static final class Answer<T> extends CompletableFuture<T> implements StreamObserver<T> {
+    /** The first reply of a stream, or its error. */
+    private static final class FirstReply<T> extends CompletableFuture<T> implements StreamObserver<T> {
         @Override
-        public void onNext(T answer) {
-            complete(answer);
+        public void onNext(T reply) {
+            complete(reply);
         }
 
         @Override

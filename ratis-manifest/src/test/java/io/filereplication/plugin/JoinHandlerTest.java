@@ -17,7 +17,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Nodes that ask to join the group of n1, n2 and n3, also at the address of one of them. */
+/** Nodes that request to join the group of n1, n2 and n3, also at the address of one of them. */
 final class JoinHandlerTest {
     private final ManualScheduler time = new ManualScheduler();
     private final MemberChangeTest.FakeGroup group = new MemberChangeTest.FakeGroup();
@@ -78,7 +78,7 @@ final class JoinHandlerTest {
     }
 
     @Test
-    void aNodeWithAnotherSecretHearsTheReasonAndCanAskAgain() {
+    void aNodeWithAnotherSecretGetsTheReasonAndCanRetry() {
         provesTheSecret = false;
         assertThat(handle(peer("n4", "n4"))).isEqualTo(new JoinReply("n4 has another secret", false));
         assertThat(voters()).hasSize(3);
@@ -108,7 +108,7 @@ final class JoinHandlerTest {
         time.schedule(JoinHandler.GONE.minusMillis(1), () -> {
             assertThat(voters()).containsExactly("n1", "n2", "n3");
             assertThat(admission.handle(peer("n3-new", "n3")).state()).contains("removes [n3]");
-            group.answers = false;
+            group.responds = false;
         });
         time.runAll();
 

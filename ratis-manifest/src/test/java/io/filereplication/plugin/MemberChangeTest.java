@@ -60,8 +60,8 @@ final class MemberChangeTest {
         int rejections;
         long index = 10;
         boolean hasLeader = true;
-        boolean answers = true;
-        /** True if the leader makes the change, and its answer is lost. */
+        boolean responds = true;
+        /** True if the leader makes the change, and its reply is lost. */
         boolean losesAnswer;
 
         @Override
@@ -76,7 +76,7 @@ final class MemberChangeTest {
 
         @Override
         public void check(RaftPeer joining) throws IOException {
-            if (!answers) {
+            if (!responds) {
                 throw new IOException(joining.getAddress() + ": Connection refused");
             }
         }
@@ -431,7 +431,7 @@ final class MemberChangeTest {
 
     /** The leader may have made the change. Then the next call finds it done, and moves no member. */
     @Test
-    void aLostAnswerIsNoFailure() throws Exception {
+    void aLostReplyIsNoFailure() throws Exception {
         group.losesAnswer = true;
         remove("c");
         remove("c");
@@ -450,15 +450,15 @@ final class MemberChangeTest {
 
     /** Otherwise Raft would wait for the node, and make no other change. */
     @Test
-    void aNodeThatDoesNotAnswerIsNotAdded() throws Exception {
-        group.answers = false;
+    void aNodeThatDoesNotRespondIsNotAdded() throws Exception {
+        group.responds = false;
         assertThatThrownBy(this::add)
                 .isInstanceOfSatisfying(
                         MemberChangeException.class,
                         failure -> assertThat(failure.kind()).isEqualTo(Kind.NOT_READY))
                 .hasMessageContaining("d does not answer at d:6001: Connection refused");
         assertThat(group.done).isEmpty();
-        pauses.add(() -> group.answers = true);
+        pauses.add(() -> group.responds = true);
         add();
         assertThat(group.members.voters()).hasSize(4);
     }

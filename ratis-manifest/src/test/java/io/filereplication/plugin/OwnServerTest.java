@@ -46,7 +46,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The plugin in a server that an application builds and sets up itself, with its mistakes. */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
 class OwnServerTest {
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
     Path directory;
@@ -146,16 +146,16 @@ class OwnServerTest {
 
         RaftServer server = start(group, group);
         put(group, "another");
-        await().atMost(PATIENCE)
+        await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(server.getGroupIds()).containsExactly(group.getGroupId()));
         close();
 
         start(group, group, removed);
-        assertThat(plugin.group(removed.getGroupId()).files().awaitLocal(FilePath.of("kept"), PATIENCE))
-                .succeedsWithin(PATIENCE);
+        assertThat(plugin.group(removed.getGroupId()).files().awaitLocal(FilePath.of("kept"), TIMEOUT))
+                .succeedsWithin(TIMEOUT);
     }
 
-    /** Other members may ask at this moment. If they heard of an empty log, they could begin the group a second time. */
+    /** Other members may poll at this moment. A report of an empty log could cause a split brain. */
     @Test
     void aMemberKnowsItsLogBeforeThePluginIsStarted() throws Exception {
         start(group, group);
@@ -175,9 +175,9 @@ class OwnServerTest {
         }
     }
 
-    /** Ratis then listens at a random port. Other members look for the files at the port in the group. */
+    /** Ratis then listens at a random port. Other members request the files at the port in the group. */
     @Test
-    void refusesAServerWhoseDataStreamPortIsNotSet() {
+    void rejectsAServerWhoseDataStreamPortIsNotSet() {
         properties.unset(NettyConfigKeys.DataStream.PORT_KEY);
         RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, peer("n2"));
 
@@ -188,7 +188,7 @@ class OwnServerTest {
                         "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + port(self.getDataStreamAddress()));
     }
 
-    /** An earlier build began such a group, and its members still get files from others. */
+    /** An earlier build bootstrapped such a group, and its members still get files from others. */
     @Test
     void startsAnOlderGroupAlthoughTheDataStreamPortIsNotSet() throws Exception {
         RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, peer("n2"));
@@ -200,7 +200,7 @@ class OwnServerTest {
     }
 
     @Test
-    void refusesAServerWithoutADataStreamAddressInItsGroup() {
+    void rejectsAServerWithoutADataStreamAddressInItsGroup() {
         RaftPeer without = RaftPeer.newBuilder(self).setDataStreamAddress("").build();
         RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), without, peer("n2"));
 
@@ -220,7 +220,7 @@ class OwnServerTest {
     }
 
     @Test
-    void refusesTheSamePortForRaftAndForFiles() {
+    void rejectsTheSamePortForRaftAndForFiles() {
         properties.unset(NettyConfigKeys.DataStream.HOST_KEY); // means every network interface
         NettyConfigKeys.DataStream.setPort(properties, port(self.getAddress()));
         assertThatIllegalArgumentException()
@@ -230,7 +230,7 @@ class OwnServerTest {
     }
 
     @Test
-    void refusesAGroupThatWasNeverAdded() {
+    void rejectsAGroupThatWasNeverAdded() {
         RaftGroup unknown = RaftGroup.valueOf(RaftGroupId.randomId(), self);
         assertThatThrownBy(() -> start(unknown, group)).hasStackTraceContaining("add it to the plugin");
     }

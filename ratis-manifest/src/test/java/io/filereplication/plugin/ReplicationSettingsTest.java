@@ -53,7 +53,7 @@ class ReplicationSettingsTest {
         "file.replication.bandwidth.in.per-peer, 2000000, file.replication.bandwidth.in, 1000000",
         "file.replication.bandwidth.out.per-peer, 2000000, file.replication.bandwidth.out, 1000000",
     })
-    void refusesValuesThatContradictEachOtherAndNamesBoth(String key, String value, String otherKey, String other) {
+    void rejectsValuesThatContradictEachOtherAndNamesBoth(String key, String value, String otherKey, String other) {
         RaftProperties properties = new RaftProperties();
         properties.set(key, value);
         properties.set(otherKey, other);
@@ -74,7 +74,7 @@ class ReplicationSettingsTest {
         "file.replication.bandwidth.out.per-peer, 0",
         "raft.server.log.appender.buffer.byte-limit, 1000",
     })
-    void refusesValuesThatLetNothingThrough(String key, String value) {
+    void rejectsValuesThatLetNothingThrough(String key, String value) {
         RaftProperties properties = new RaftProperties();
         properties.set(key, value);
 
@@ -165,7 +165,7 @@ class ReplicationSettingsTest {
         "file.replication.serve.transfers, 0",
         "file.replication.bandwidth.in, much",
     })
-    void aValueThatIsRefusedIsRefusedByTheNameOfItsSetting(String key, String value) {
+    void aValueThatIsRejectedIsRejectedByTheNameOfItsSetting(String key, String value) {
         RaftProperties properties = new RaftProperties();
         properties.set(key, value);
 

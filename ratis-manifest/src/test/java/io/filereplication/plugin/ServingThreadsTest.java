@@ -92,7 +92,7 @@ class ServingThreadsTest {
 
     @Test
     @Timeout(value = 1, unit = TimeUnit.MINUTES)
-    void onlyTheMapOfGroupsIsLookedAtOnRatissEventLoop() throws Exception {
+    void onlyTheMapOfGroupsIsReadOnRatissEventLoop() throws Exception {
         byte[] content = SampleFiles.content(1, 9 << 20);
         FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);
         manifest.register(entry);
@@ -142,7 +142,7 @@ class ServingThreadsTest {
                 .toList();
     }
 
-    /** Ratis has 32 threads for answers, and the application's properties decide on their number. */
+    /** Ratis has 32 threads for responses, and the application's properties decide on their number. */
     @Test
     @Timeout(value = 1, unit = TimeUnit.MINUTES)
     void moreFilesAreSentAtOnceThanRatisHasThreads() throws Exception {

@@ -22,7 +22,7 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Which state machines the plugin wraps. */
+/** Checks which state machines the plugin wraps. */
 class SnapshotShippingTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
 

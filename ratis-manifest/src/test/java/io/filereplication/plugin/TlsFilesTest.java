@@ -18,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** TLS files that Ratis cannot use are refused before the server is built. {@code openssl} has made the files. */
+/** TLS files that Ratis cannot use are rejected before the server is built. {@code openssl} has made the files. */
 class TlsFilesTest {
     private static final String KEY = file("key.pem");
     private static final String CERTIFICATE = file("certificate.pem");
@@ -54,7 +54,7 @@ class TlsFilesTest {
         "RSA PRIVATE KEY, '', is not in the form PKCS #8",
         "EC PRIVATE KEY, '', is not in the form PKCS #8"
     })
-    void aKeyInAnotherFormIsRefusedWithTheCommandThatConvertsIt(String kind, String header, String reason)
+    void aKeyInAnotherFormIsRejectedWithTheCommandThatConvertsIt(String kind, String header, String reason)
             throws Exception {
         Path key = Files.writeString(
                 directory.resolve("key.pem"),
@@ -68,14 +68,14 @@ class TlsFilesTest {
     }
 
     @Test
-    void theKeyOfAnotherCertificateIsRefused() {
+    void theKeyOfAnotherCertificateIsRejected() {
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> check(file("other-key.pem"), CERTIFICATE, CERTIFICATE))
                 .withMessageContaining("does not belong to the certificate " + CERTIFICATE);
     }
 
     @Test
-    void filesOfAnotherKindAreRefusedAndTheirSettingIsNamed() throws Exception {
+    void filesOfAnotherKindAreRejectedAndTheirSettingIsNamed() throws Exception {
         String empty = Files.createFile(directory.resolve("empty.pem")).toString();
 
         assertThatIllegalArgumentException()
