@@ -51,6 +51,11 @@ final class SnapshotMember implements AutoCloseable {
     /** Uses the plugin instead of Ratis's own transfer. */
     boolean ships = !Boolean.getBoolean("snapshots.stock");
 
+    /** Gives the server a group without data stream addresses, as an application without the plugin does. */
+    boolean omitsAddresses;
+    /** The peers for the plugin's builder. */
+    List<RaftPeer> addresses = List.of();
+
     Supplier<Parameters> parameters = Parameters::new;
     private OptionalLong incoming = OptionalLong.empty();
 
@@ -115,6 +120,7 @@ final class SnapshotMember implements AutoCloseable {
                     .setProperties(own)
                     .setParameters(used)
                     .setSecrets(SECRETS)
+                    .setDataStreamAddresses(addresses)
                     .shipSnapshots()
                     .build();
             plugin.limitIncoming(incoming, OptionalLong.empty());
@@ -122,7 +128,7 @@ final class SnapshotMember implements AutoCloseable {
         }
         server = RaftServer.newBuilder()
                 .setServerId(peer.getId())
-                .setGroup(group)
+                .setGroup(omitsAddresses ? withoutAddresses(group) : group)
                 .setProperties(own)
                 .setParameters(used)
                 .setStateMachineRegistry(registry)
@@ -132,6 +138,17 @@ final class SnapshotMember implements AutoCloseable {
         if (plugin != null) {
             plugin.start(server);
         }
+    }
+
+    private static RaftGroup withoutAddresses(RaftGroup group) {
+        return RaftGroup.valueOf(
+                group.getGroupId(),
+                group.getPeers().stream()
+                        .map(peer -> RaftPeer.newBuilder()
+                                .setId(peer.getId())
+                                .setAddress(peer.getAddress())
+                                .build())
+                        .toList());
     }
 
     private StateMachine newStateMachine(RaftGroupId group) {

@@ -96,7 +96,9 @@ public final class FileReplicationNode implements AutoCloseable {
         this.server = server;
     }
 
+    /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
     public static Builder newBuilder() {
+        RatisVersion.check();
         return new Builder();
     }
 
@@ -478,7 +480,7 @@ public final class FileReplicationNode implements AutoCloseable {
                             .withEvents(events)
                             .withResolver(resolver)
                             .withAddresses(known));
-            if (NodeChecks.isOnGrpc(settings)) {
+            if (NodeChecks.isOnGrpc(settings, own)) {
                 builder.shipSnapshots();
             }
             if (secrets != null) {

@@ -12,6 +12,7 @@ import io.filereplication.metrics.PrometheusText;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.snapshot.SnapshotDownload;
+import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
@@ -22,6 +23,7 @@ import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.RaftInterceptors;
 import io.filereplication.workaround.StaleMatchIndexFix;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -72,16 +74,28 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final SharedParts shared;
     private final Parameters parameters;
     private final @Nullable SnapshotShipping shipping;
+    private final SetupCheck setup;
 
     private FileReplicationPlugin(
-            GroupTable groups, SharedParts shared, Parameters parameters, @Nullable SnapshotShipping shipping) {
+            GroupTable groups,
+            SharedParts shared,
+            Parameters parameters,
+            @Nullable SnapshotShipping shipping,
+            SetupCheck setup) {
+        this.setup = setup;
         this.groups = groups;
         this.shared = shared;
         this.parameters = parameters;
         this.shipping = shipping;
     }
 
+    /**
+     * Returns a builder. Logs a warning if Ratis is newer than the version that this library was tested with.
+     *
+     * @throws IllegalStateException if the class path has a version of Ratis that is too old
+     */
     public static Builder newBuilder() {
+        RatisVersion.check();
         return new Builder();
     }
 
@@ -95,10 +109,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * of this plugin. {@link #unwrap} returns your own.
      */
     public StateMachine.Registry registry(StateMachine.Registry others) {
+        setup.onRegistryCreated();
         return group -> {
             GroupParts parts = groups.find(group);
             StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
-            return own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
+            StateMachine returned = own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
+            setup.onRegistered(group, own, returned);
+            return returned;
         };
     }
 
@@ -178,13 +195,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * registry and parameters, and may be started before or after this call. Logs a warning if the server listens beyond loopback
      * without mutual TLS. Idempotent.
      *
-     * @throws IllegalArgumentException if other members of a group cannot fetch files from the server, because it does not listen
-     *     at its data stream address; the message names the setting
+     * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data stream address,
+     * and that the addresses of the other members are known. Each message names the line to add.
+     *
+     * @throws IllegalArgumentException if a mistake prevents all transfers of a group that starts with the plugin for the first time.
+     *     For a group that has run before or has only one member, the mistake is logged as an error
      * @throws IllegalStateException after {@link #close()}, or if the plugin was started with another server
      */
     public void start(RaftServer server) {
         Objects.requireNonNull(server, "server");
-        groups.checkAddresses(server);
+        setup.check(server);
         // The server reports the wildcard address even if its gRPC port is bound to one host.
         RaftPeer listening = NodeChecks.listening(server.getPeer(), server.getProperties());
         List<String> exposed = NodeChecks.exposed(listening, server.getProperties(), parameters);
@@ -282,6 +302,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         private @Nullable RaftProperties properties;
         private @Nullable Parameters parameters;
         private String clusterName = "";
+        private List<RaftPeer> dataStreamAddresses = List.of();
         private boolean shipsSnapshots;
         private @Nullable Enrollment enrollment;
 
@@ -323,13 +344,30 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * The parameters that the server is built with. {@link #build()} sets two of them: {@link
+         * The parameters that the server is built with. {@link #build()} adds the members' addresses, and sets
+         * two parameters of Ratis: {@link
          * RaftServerConfigKeys.DataStream#SERVER_API_RESOLVER_PARAMETER}, because Ratis finds the file server there,
          * and {@link GrpcConfigKeys.Server#SERVICES_CUSTOMIZER_PARAMETER}, to work around errors of Ratis 3.3.0.
          * Objects that are already set there keep working.
          */
         public Builder setParameters(Parameters same) {
             parameters = Objects.requireNonNull(same, "parameters");
+            return this;
+        }
+
+        /**
+         * The data stream addresses of the members, for all groups. Only the id and the data stream address of each peer are used. They
+         * take precedence over all other addresses. By default, the plugin uses a group's Raft configuration, and for a member that has
+         * no address there, the {@code RaftGroup} that was passed to the server.
+         *
+         * <p>Needed if the configuration is older than the plugin, and the server is built without the group's peers: it finds its
+         * groups on the disk, or is about to join. Also corrects a wrong address, which {@code setConfiguration} cannot.
+         *
+         * @throws IllegalArgumentException if a peer has no data stream address, or an invalid one
+         */
+        public Builder setDataStreamAddresses(Collection<RaftPeer> members) {
+            members.forEach(peer -> NodeChecks.dataStreamAddress(peer.getId(), peer.getDataStreamAddress()));
+            dataStreamAddresses = List.copyOf(members);
             return this;
         }
 
@@ -377,7 +415,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             NodeChecks.dataStream(same);
             NodeChecks.confirmedEntries(same);
             NodeChecks.portsDiffer(same, installedIn);
-            if (!NodeChecks.transport(same)) {
+            if (!NodeChecks.transport(same, installedIn)) {
                 LOG.warn(
                         "{}: {} is {}: a follower may confirm log entries that it does not have. Stop all members, leave the"
                                 + " setting out, and start them again",
@@ -386,7 +424,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         same.get(RaftConfigKeys.Rpc.TYPE_KEY));
             }
             if (shipsSnapshots) {
-                NodeChecks.shipsSnapshots(same);
+                NodeChecks.shipsSnapshots(same, installedIn);
             }
             for (String key : NodeChecks.durableLog(same)) {
                 LOG.warn(
@@ -414,19 +452,22 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     NodeLog.of(self, null, System::nanoTime));
             GroupTable opened = new GroupTable(
                     new GroupParts.Host(shared, server, serving, new SnapshotReport(shipping, mismatch)));
+            AddressBook addresses = new AddressBook(dataStreamAddresses);
+            addresses.installIn(installedIn); // before a group creates its transport
+            SetupCheck setup = new SetupCheck(
+                    RaftPeerId.valueOf(self.value()), ofServer, installedIn, addresses, shipsSnapshots, opened::find);
             boolean whole = false;
             try {
                 for (GroupSettings settings : groups) {
                     opened.add(settings, enrollment);
                 }
-                RaftServerConfigKeys.DataStream.setServerApiResolver(installedIn, serving);
-                GrpcConfigKeys.Server.setServicesCustomizer(
-                        installedIn,
+                setup.install(
+                        serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
                                 interceptors(opened, shipping, mismatch)));
                 whole = true;
-                return new FileReplicationPlugin(opened, shared, installedIn, shipping);
+                return new FileReplicationPlugin(opened, shared, installedIn, shipping, setup);
             } finally {
                 if (!whole) {
                     opened.close();

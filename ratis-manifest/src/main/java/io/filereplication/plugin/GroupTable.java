@@ -5,22 +5,17 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.workaround.LeftOverGroup;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * The groups of one server, from the opening to the closing of their storage. A group begins to serve and to pull when the plugin
@@ -30,17 +25,12 @@ import org.slf4j.LoggerFactory;
  * storage is opened, and released after it is closed.
  */
 final class GroupTable {
-    private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
-
     private final SharedParts shared;
     private final LocalServer server;
     private final GroupParts.Host host;
 
     /** The reserved ids with their storage roots. */
     private final Map<RaftGroupId, Path> reserved = new HashMap<>();
-
-    /** Groups that had a Raft directory when they were added. They must start again, also with settings that are rejected for new groups. */
-    private final Set<RaftGroupId> existing = new HashSet<>();
 
     private final Map<RaftGroupId, ReplicatedGroup> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
@@ -71,7 +61,7 @@ final class GroupTable {
             NodeChecks.apart(root, raftDirectory);
         }
         awaitClosed(id);
-        reserve(id, root, hasRaftDirectory(id));
+        reserve(id, root);
         GroupParts opened = null;
         try {
             opened = GroupParts.open(host, settings, enrollment, () -> {
@@ -108,7 +98,7 @@ final class GroupTable {
         }
     }
 
-    private synchronized void reserve(RaftGroupId id, Path root, boolean isExisting) {
+    private synchronized void reserve(RaftGroupId id, Path root) {
         if (closed) {
             throw new IllegalStateException("The plugin is closed");
         }
@@ -122,19 +112,12 @@ final class GroupTable {
             }
         });
         reserved.put(id, root);
-        if (isExisting) {
-            existing.add(id);
-        }
     }
 
     private boolean hasRaftDirectory(RaftGroupId id) {
         return NodeChecks.raftDirectories(shared.properties()).stream()
                 .anyMatch(directory ->
                         Files.isDirectory(directory.resolve(id.getUuid().toString())));
-    }
-
-    private synchronized boolean isExisting(RaftGroupId id) {
-        return existing.contains(id);
     }
 
     private synchronized void release(RaftGroupId id) {
@@ -178,29 +161,6 @@ final class GroupTable {
 
     LocalServer server() {
         return server;
-    }
-
-    /**
-     * Checks that members can fetch files from {@code server}, in each group that it serves already.
-     *
-     * @throws IllegalArgumentException if they cannot, and the group is new. Earlier builds began such groups, so others only log
-     *     an error
-     */
-    void checkAddresses(RaftServer server) {
-        for (RaftGroupId id : server.getGroupIds()) {
-            if (find(id) != null) {
-                try {
-                    NodeChecks.dataStreamAddress(server, server.getDivision(id).getGroup());
-                } catch (IOException e) {
-                    LOG.debug("{}: group {} is not served", server.getId(), id, e);
-                } catch (IllegalArgumentException e) {
-                    if (!isExisting(id)) {
-                        throw e;
-                    }
-                    LOG.error("{}: {}", server.getId(), e.getMessage());
-                }
-            }
-        }
     }
 
     /**

@@ -12,18 +12,20 @@ import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
-import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.NetUtils;
@@ -118,8 +120,8 @@ final class NodeChecks {
      *
      * @return false if the server goes on without the corrections
      */
-    static boolean transport(RaftProperties properties) {
-        if (isOnGrpc(properties)) {
+    static boolean transport(RaftProperties properties, Parameters parameters) {
+        if (isOnGrpc(properties, parameters)) {
             return true;
         }
         if (raftDirectories(properties).stream().noneMatch(NodeChecks::hasGroups)) {
@@ -131,9 +133,9 @@ final class NodeChecks {
         return false;
     }
 
-    /** Returns true if members talk over gRPC. Only there can this library answer for Ratis. */
-    static boolean isOnGrpc(RaftProperties properties) {
-        return RaftConfigKeys.Rpc.type(properties, ignored -> {}).equals(SupportedRpcType.GRPC);
+    /** Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors reply for Ratis. */
+    static boolean isOnGrpc(RaftProperties properties, Parameters parameters) {
+        return RaftConfigKeys.Rpc.type(properties, ignored -> {}).newFactory(parameters) instanceof GrpcFactory;
     }
 
     /**
@@ -141,11 +143,13 @@ final class NodeChecks {
      *
      * @throws IllegalArgumentException if members do not talk over gRPC
      */
-    static void shipsSnapshots(RaftProperties properties) {
-        if (!isOnGrpc(properties)) {
-            throw new IllegalArgumentException(RaftConfigKeys.Rpc.TYPE_KEY + " is '"
-                    + properties.get(RaftConfigKeys.Rpc.TYPE_KEY) + "', but shipSnapshots() works only with "
-                    + SupportedRpcType.GRPC + ": leave the setting out, or do not call shipSnapshots()");
+    static void shipsSnapshots(RaftProperties properties, Parameters parameters) {
+        if (!isOnGrpc(properties, parameters)) {
+            throw new IllegalArgumentException(
+                    RaftConfigKeys.Rpc.TYPE_KEY + " is '"
+                            + properties.get(RaftConfigKeys.Rpc.TYPE_KEY) + "', but shipSnapshots() works only with "
+                            + SupportedRpcType.GRPC
+                            + " or another type whose factory is a GrpcFactory: leave the setting out, or do not call shipSnapshots()");
         }
         OwnTransfer.switchOffRatis(properties);
     }
@@ -346,33 +350,11 @@ final class NodeChecks {
         Thread.setDefaultUncaughtExceptionHandler(ofApplication);
     }
 
-    /**
-     * Checks that the other members of {@code group} can fetch files from a server that the application has built. A server without
-     * {@code raft.netty.dataStream.port} listens at a random port, which no member knows.
-     */
-    static void dataStreamAddress(RaftServer server, RaftGroup group) {
-        RaftPeer self = group.getPeer(server.getId());
-        if (self == null || group.getPeers().size() == 1) {
-            return;
-        }
-        String published = self.getDataStreamAddress();
-        String listening = server.getPeer().getDataStreamAddress();
-        if (published == null || published.isEmpty()) {
-            throw new IllegalArgumentException("Peer " + self.getId() + " has no data stream address in group "
-                    + group.getGroupId() + ", so no member can fetch files from it: set it in its RaftPeer.Builder");
-        }
-        int port = NetUtils.createSocketAddr(published).getPort();
-        if (port == 0) {
-            throw new IllegalArgumentException("The data stream address " + published + " of peer " + self.getId()
-                    + " has port 0, where no member can reach it: give it a port of its own");
-        }
-        if (NettyConfigKeys.DataStream.port(server.getProperties()) == 0
-                && NetUtils.createSocketAddr(listening).getPort() != port) {
-            throw new IllegalArgumentException(
-                    "The members of group " + group.getGroupId() + " look for the files of peer "
-                            + self.getId() + " at " + published + ", but its server listens at " + listening + ": set "
-                            + NettyConfigKeys.DataStream.PORT_KEY + " to " + port + " in the properties of the server");
-        }
+    /** Checks that other members can connect to the data stream {@code address} of a peer. */
+    static void dataStreamAddress(RaftPeerId id, @Nullable String address) {
+        RaftPeer peer = RaftPeer.newBuilder().setId(id).build();
+        address("data stream address", peer, address);
+        hasPort("data stream address", peer, Objects.requireNonNull(address));
     }
 
     /**

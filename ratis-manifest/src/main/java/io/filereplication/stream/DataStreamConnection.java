@@ -335,7 +335,10 @@ final class DataStreamConnection {
                 // Ratis's terminal reply. Its content is not authenticated and must not be parsed: it may contain a
                 // serialized exception of the peer's choice.
                 reply.release();
-                throw new FetchException(FetchException.Kind.UNREACHABLE, "The answer on " + name + " ended");
+                throw new FetchException(
+                        FetchException.Kind.UNREACHABLE,
+                        "The response on " + name + " ended early: the server at " + address()
+                                + " may be starting, or may lack the plugin or the group");
             }
             return new ReplyPacket(reply);
         }

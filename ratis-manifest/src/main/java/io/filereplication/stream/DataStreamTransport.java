@@ -46,6 +46,7 @@ public final class DataStreamTransport implements PeerTransport {
     private final String name;
     private final RaftGroupId group;
     private final DataStreamAddresses addresses;
+    private final AddressBook book;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
     private final Map<Route, DataStreamConnection> connections = new HashMap<>();
@@ -57,7 +58,7 @@ public final class DataStreamTransport implements PeerTransport {
      * @param name prefix of thread names and log lines
      * @param properties the server's properties. They are copied, and the idle timeout is set to 3 s, so that a dead
      *     connection is detected in time
-     * @param parameters may contain a {@code TlsConf}
+     * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
      */
     public DataStreamTransport(
             String name,
@@ -68,6 +69,7 @@ public final class DataStreamTransport implements PeerTransport {
         this.name = name;
         this.group = group;
         this.addresses = addresses;
+        this.book = AddressBook.in(parameters);
         this.properties = new RaftProperties(properties);
         this.parameters = parameters;
         RaftConfigKeys.DataStream.setType(this.properties, SupportedDataStreamType.NETTY);
@@ -89,18 +91,20 @@ public final class DataStreamTransport implements PeerTransport {
     }
 
     private DataStreamConnection connection(NodeId peer, Lane lane) throws FetchException {
-        RaftPeer target = addresses.peer(peer);
-        if (target == null) {
+        RaftPeer member = addresses.peer(peer);
+        if (member == null) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE, "Peer " + peer + " is not a member of group " + group);
         }
-        String address = target.getDataStreamAddress();
-        if (address == null || address.isEmpty()) {
+        String address = book.addressOf(member);
+        if (address == null) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE,
-                    "Peer " + peer
-                            + " has no data stream address: set RaftPeer.Builder.setDataStreamAddress in the group's configuration");
+                    "Peer " + peer + " has no data stream address: pass a RaftPeer with setDataStreamAddress to"
+                            + " setDataStreamAddresses of the plugin's builder");
         }
+        RaftPeer target =
+                RaftPeer.newBuilder(member).setDataStreamAddress(address).build();
         Route route = new Route(peer, lane);
         List<DataStreamConnection> outdated = new ArrayList<>();
         try {

@@ -353,7 +353,7 @@ final class Attempt {
     private void failed(NodeId peer, ResumableFile arriving, FetchException reason)
             throws StorageException, InterruptedException {
         synchronized (this) {
-            reasons.put(peer, reason.kind().documentedName().replace('_', ' '));
+            reasons.put(peer, PeerFailure.describe(reason));
             switch (reason.kind()) {
                 case UNREACHABLE, AUTHENTICATION, UNSUPPORTED_VERSION -> unreachable.add(peer);
                 default -> {}

@@ -112,7 +112,7 @@ final class OfferRequests {
                         selected.rejection(), "has " + all.get(0).id());
             }
         } catch (FetchException e) {
-            response = e.kind().documentedName().replace('_', ' ');
+            response = PeerFailure.describe(e);
             LOG.debug("{} did not say which snapshots it has", member, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -411,6 +411,16 @@ final class SnapshotDownloadTest {
     }
 
     @Test
+    void saysWhyTheFilesOfAnOfferedSnapshotDoNotArrive() throws Exception {
+        has(A, 20, FILES);
+        peers.hook = () -> peers.down.add(A);
+        download.need(1);
+        scheduler.runAll();
+
+        assertThat(download.progress().problem()).contains("were not sent", "a=unreachable (expected by the test)");
+    }
+
+    @Test
     void pausesGrowToTenSecondsWhileNobodyAnswers() throws Exception {
         peers.down.addAll(List.of(A, B));
         has(A, 20, FILES);
@@ -422,7 +432,7 @@ final class SnapshotDownloadTest {
             scheduler.advanceToNextTimer();
         }
         assertThat(questions).containsExactly(0L, 500L, 1_500L, 3_500L, 7_500L, 15_500L, 25_500L, 35_500L);
-        assertThat(download.progress().problem()).contains("a=unreachable");
+        assertThat(download.progress().problem()).contains("a=unreachable (a is down)");
 
         peers.down.clear();
         scheduler.advance(Duration.ofSeconds(10));

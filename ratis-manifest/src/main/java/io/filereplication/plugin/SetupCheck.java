@@ -1,0 +1,396 @@
+package io.filereplication.plugin;
+
+import io.filereplication.FilePath;
+import io.filereplication.shipping.OwnTransfer;
+import io.filereplication.stream.AddressBook;
+import io.filereplication.workaround.InitialPeers;
+import java.io.File;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.server.GrpcServices;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.api.DataStreamApi;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.NetUtils;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Compares a server that the application has built with the plugin that it was meant for. A server with one of these mistakes works
+ * until a member needs a file or a snapshot, which may be weeks later. Each message names the line to add.
+ *
+ * <p>A <i>mistake</i> certainly prevents transfers. It fails the first start of a group with the plugin. A group that has run before, or
+ * has one member, only logs an error, because a deployed program must start again. A <i>doubt</i> may be intended, such as a forwarded
+ * port, and is logged as a warning.
+ *
+ * <p>Thread-safe.
+ */
+final class SetupCheck {
+    private static final Logger LOG = LoggerFactory.getLogger(SetupCheck.class);
+
+    /** The settings that the plugin relies on, with Ratis's defaults. */
+    private static final Map<String, Boolean> SHARED_SETTINGS = Map.of(
+            RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY, true,
+            RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, true,
+            RaftServerConfigKeys.Log.ASYNC_FLUSH_ENABLED_KEY, false,
+            RaftServerConfigKeys.Log.UNSAFE_FLUSH_ENABLED_KEY, false,
+            RaftServerConfigKeys.Log.USE_MEMORY_KEY, false);
+
+    private static final String SAME_PROPERTIES =
+            "pass the same RaftProperties to setProperties of the plugin and of the"
+                    + " server, and do not copy them before the plugin is built";
+    private static final String USE_REGISTRY = "call setStateMachineRegistry(plugin.registry(id -> yours)) or"
+            + " setStateMachine(plugin.wrap(groupId, yours)) on the RaftServer.Builder";
+    private static final String NAME_ADDRESSES =
+            "call setDataStreamAddress on each RaftPeer of the group that you pass to"
+                    + " the server, or pass such peers to setDataStreamAddresses of the plugin's builder";
+
+    private final RaftPeerId self;
+    private final RaftProperties properties;
+    private final Parameters parameters;
+    private final AddressBook addresses;
+    private final boolean shipsSnapshots;
+    private final Function<RaftGroupId, @Nullable GroupParts> fileGroups;
+
+    /** The names of the groups' Raft directories before the server was built. */
+    private final Set<String> stored = new HashSet<>();
+    /** The part of {@link #stored} in which the plugin has kept snapshots. */
+    private final Set<String> shippedBefore = new HashSet<>();
+    /** The state machines that the plugin's registry has returned before the start. */
+    private final Map<RaftGroupId, Registered> registered = new ConcurrentHashMap<>();
+
+    /** {@code own} is null for a group that the application does not have any more. */
+    private record Registered(@Nullable StateMachine own, StateMachine returned) {
+        /** Returns false if the server got the application's state machine instead of the wrapper. */
+        boolean isUsedBy(RaftServer.Division division) {
+            return own == returned || division.getStateMachine() != own;
+        }
+    }
+
+    private volatile DataStreamApi.@Nullable Resolver resolver;
+    private volatile GrpcServices.@Nullable Customizer customizer;
+    private volatile boolean isCustomized;
+    private volatile boolean hasRegistry;
+    private volatile @Nullable RaftServer accepted;
+
+    /** Lists the Raft directories, so call this before the server is built. {@code properties} is the plugin's copy. */
+    SetupCheck(
+            RaftPeerId self,
+            RaftProperties properties,
+            Parameters parameters,
+            AddressBook addresses,
+            boolean shipsSnapshots,
+            Function<RaftGroupId, @Nullable GroupParts> fileGroups) {
+        this.self = self;
+        this.properties = properties;
+        this.parameters = parameters;
+        this.addresses = addresses;
+        this.shipsSnapshots = shipsSnapshots;
+        this.fileGroups = fileGroups;
+        for (Path directory : NodeChecks.raftDirectories(properties)) {
+            for (File group : Objects.requireNonNullElse(directory.toFile().listFiles(), new File[0])) {
+                stored.add(group.getName());
+                if (new File(group, FilePath.RESERVED_SEGMENT).exists()) {
+                    shippedBefore.add(group.getName());
+                }
+            }
+        }
+    }
+
+    /** Puts the plugin's objects into the parameters, and notes when a server uses them. */
+    void install(DataStreamApi.Resolver serving, GrpcServices.Customizer interceptors) {
+        GrpcServices.Customizer noting = (builder, types) -> {
+            isCustomized = true;
+            return interceptors.customize(builder, types);
+        };
+        resolver = serving;
+        customizer = noting;
+        RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, serving);
+        GrpcConfigKeys.Server.setServicesCustomizer(parameters, noting);
+    }
+
+    void onRegistryCreated() {
+        hasRegistry = true;
+    }
+
+    /** Notes that the registry returns a state machine for {@code own}. Checks a group that comes after the start, and only logs. */
+    void onRegistered(RaftGroupId group, @Nullable StateMachine own, StateMachine returned) {
+        RaftServer server = accepted;
+        if (server == null) {
+            registered.put(group, new Registered(own, returned));
+            return;
+        }
+        // The server has the group only after the registry has returned.
+        CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS).execute(() -> {
+            Findings findings = new Findings();
+            checkGroup(server, group, new Registered(own, returned), findings);
+            findings.log();
+        });
+    }
+
+    /**
+     * Checks the server and its groups, and adds the addresses of the groups that the application has passed to the address book. Does
+     * nothing after a server has passed.
+     *
+     * @throws IllegalArgumentException with all mistakes, if a new group has one
+     */
+    void check(RaftServer server) {
+        if (accepted != null) {
+            return;
+        }
+        if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
+            throw new IllegalArgumentException("The server has no data stream, because its "
+                    + RaftConfigKeys.DataStream.TYPE_KEY + " is not the plugin's: " + SAME_PROPERTIES);
+        }
+        Findings findings = new Findings();
+        checkServer(server, findings);
+        boolean hasServerMistake = !findings.mistakes.isEmpty();
+        boolean rejects = false;
+        // The server calls the registry in the background.
+        server.getGroupIds().forEach(group -> division(server, group));
+        for (RaftGroupId group : server.getGroupIds()) {
+            Findings ofGroup = new Findings();
+            rejects |= checkGroup(server, group, registered.get(group), ofGroup)
+                    && (hasServerMistake || !ofGroup.mistakes.isEmpty());
+            findings.mistakes.addAll(ofGroup.mistakes);
+            findings.doubts.addAll(ofGroup.doubts);
+        }
+        if (rejects) {
+            throw new IllegalArgumentException(String.join(". ", findings.mistakes));
+        }
+        findings.log();
+        accepted = server;
+        registered.clear();
+    }
+
+    private final class Findings {
+        final Set<String> mistakes = new LinkedHashSet<>();
+        final Set<String> doubts = new LinkedHashSet<>();
+
+        void add(boolean isCertain, String message) {
+            (isCertain ? mistakes : doubts).add(message);
+        }
+
+        void log() {
+            mistakes.forEach(message -> LOG.error("{}: {}", self, message));
+            doubts.forEach(message -> LOG.warn("{}: {}", self, message));
+        }
+    }
+
+    private void checkServer(RaftServer server, Findings findings) {
+        if (!server.getId().equals(self)) {
+            findings.mistakes.add("The plugin has the id " + self + ", but the server has " + server.getId()
+                    + ", so no member accepts its requests: call setServerId with the same id on both builders");
+        }
+        checkParameters(findings);
+        SHARED_SETTINGS.forEach((key, byDefault) -> {
+            boolean ofServer = server.getProperties().getBoolean(key, byDefault);
+            if (ofServer != properties.getBoolean(key, byDefault)) {
+                findings.doubts.add(key + " is " + ofServer + " in the server, but " + !ofServer + " in the plugin: "
+                        + SAME_PROPERTIES);
+            }
+        });
+        if (shipsSnapshots && !hasRegistry && !server.getGroupIds().iterator().hasNext()) {
+            findings.doubts.add(
+                    "The plugin's registry is not in use, so no group will get a snapshot: " + USE_REGISTRY);
+        }
+    }
+
+    private void checkParameters(Findings findings) {
+        if (!isCustomized && NodeChecks.isOnGrpc(properties, parameters)) {
+            if (GrpcConfigKeys.Server.servicesCustomizer(parameters) == customizer) {
+                findings.mistakes.add("The server does not use the plugin's Parameters, so it serves no files: call"
+                        + " setParameters(parameters) on the RaftServer.Builder with the object that the plugin got, and build"
+                        + " the plugin first");
+            } else {
+                // Files travel without the interceptors, but snapshots do not.
+                findings.add(
+                        shipsSnapshots,
+                        "The plugin's gRPC customizer was replaced, so its workarounds and its snapshot transfer are off: call"
+                                + " GrpcConfigKeys.Server.setServicesCustomizer before the plugin is built");
+            }
+        }
+        if (RaftServerConfigKeys.DataStream.serverApiResolver(parameters) != resolver) {
+            findings.doubts.add(
+                    "The plugin's data stream resolver was replaced. Unless yours calls it, this server serves no"
+                            + " files: call RaftServerConfigKeys.DataStream.setServerApiResolver before the plugin is built");
+        }
+        boolean servesTls = NettyConfigKeys.DataStream.Server.tlsConf(parameters) != null;
+        if (servesTls != (NettyConfigKeys.DataStream.Client.tlsConf(parameters) != null)) {
+            findings.doubts.add("Only the " + (servesTls ? "server" : "client")
+                    + " of the data stream has TLS, so members with these settings cannot connect to each other: call"
+                    + " NettyConfigKeys.DataStream." + (servesTls ? "Client" : "Server")
+                    + ".setTlsConf(parameters, conf)");
+        }
+    }
+
+    /** Waits until the server has created the group. Returns null if that has failed, or the group was removed. */
+    private RaftServer.@Nullable Division division(RaftServer server, RaftGroupId id) {
+        try {
+            return server.getDivision(id);
+        } catch (IOException e) {
+            LOG.debug("{}: group {} is not served", self, id, e);
+            return null;
+        }
+    }
+
+    /** Returns true if a mistake must fail the start: the group needs the plugin, has other members, and has never run with it. */
+    private boolean checkGroup(RaftServer server, RaftGroupId id, @Nullable Registered machine, Findings findings) {
+        GroupParts files = fileGroups.apply(id);
+        RaftServer.Division division = division(server, id);
+        if (division == null || (files == null && !shipsSnapshots) || (machine != null && machine.own() == null)) {
+            return false;
+        }
+        addresses.addDefaults(InitialPeers.of(division));
+        RaftGroup group = division.getGroup();
+        boolean isRegistered = machine != null && machine.isUsedBy(division);
+        boolean needsManifest = files != null && files.hasStateMachine();
+        boolean isWrapped = machine != null && isRegistered && machine.own() != machine.returned();
+        boolean needsWrapper = shipsSnapshots && (isWrapped || !installsItself(division.getStateMachine()));
+        if (!isRegistered && (needsManifest || needsWrapper)) {
+            // An application may leave some of its groups out on purpose.
+            findings.add(
+                    needsManifest || machine != null || registered.isEmpty(),
+                    "The state machine of group " + id + " is not from the plugin, so its members get no "
+                            + (needsManifest ? "files: " : "snapshots: ") + USE_REGISTRY);
+        }
+        if (group.getPeers().size() > 1) {
+            checkAddresses(
+                    server,
+                    group,
+                    files == null ? List.of() : files.context().settings().addresses(),
+                    findings);
+        }
+        // The directories of a server with another storage setting were not listed, so its groups may be old.
+        boolean isNew =
+                NodeChecks.raftDirectories(server.getProperties()).equals(NodeChecks.raftDirectories(properties))
+                        && !(files == null && isRegistered ? shippedBefore : stored)
+                                .contains(id.getUuid().toString());
+        return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper);
+    }
+
+    /** Returns true if the state machine handles a leader's notification, which Ratis passes on when its own transfer is off. */
+    private static boolean installsItself(StateMachine machine) {
+        RaftProperties off = new RaftProperties();
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(off, false);
+        return OwnTransfer.isInCharge(machine, off);
+    }
+
+    /** {@code ofSettings} takes precedence over the addresses in the group's configuration. */
+    private void checkAddresses(
+            RaftServer server, RaftGroup group, Collection<RaftPeer> ofSettings, Findings findings) {
+        Map<String, RaftPeerId> owners = new HashMap<>();
+        List<RaftPeerId> othersWithout = new ArrayList<>();
+        for (RaftPeer configured : group.getPeers()) {
+            RaftPeerId id = configured.getId();
+            RaftPeer member = ofSettings.stream()
+                    .filter(peer -> peer.getId().equals(id))
+                    .findFirst()
+                    .orElse(configured);
+            String address = addresses.addressOf(member);
+            boolean isSelf = id.equals(server.getId());
+            if (address == null && isSelf) {
+                findings.mistakes.add("Peer " + id + " has no data stream address in group " + group.getGroupId()
+                        + ", so no member can fetch files from it: " + NAME_ADDRESSES);
+            } else if (address == null) {
+                othersWithout.add(id);
+            } else {
+                RaftPeerId other = owners.put(address, id);
+                if (other != null) {
+                    findings.doubts.add("Peers " + other + " and " + id + " have the same data stream address "
+                            + address + ": give each the host and the port of its own server");
+                }
+                try {
+                    NodeChecks.dataStreamAddress(id, address);
+                    if (isSelf) {
+                        checkOwnAddress(server, member, address, findings);
+                    }
+                } catch (IllegalArgumentException e) {
+                    findings.add(isSelf, String.valueOf(e.getMessage()));
+                }
+            }
+        }
+        if (!othersWithout.isEmpty()) {
+            findings.add(
+                    othersWithout.size() == group.getPeers().size() - 1,
+                    "This server knows no data stream address of " + othersWithout + " in group " + group.getGroupId()
+                            + ", and cannot fetch files from there: " + NAME_ADDRESSES);
+        }
+    }
+
+    /** Checks that connections to the {@code published} data stream address of {@code member} reach {@code server}. */
+    private static void checkOwnAddress(RaftServer server, RaftPeer member, String published, Findings findings) {
+        InetSocketAddress wanted = NetUtils.createSocketAddr(published);
+        InetSocketAddress raft = NetUtils.createSocketAddr(member.getAddress());
+        InetSocketAddress actual = server.getDataStreamServerRpc().getInetSocketAddress();
+        String mismatch = "The members fetch the files of peer " + member.getId() + " at " + published
+                + ", but its server listens at " + NetUtils.address2String(actual) + ": set ";
+        if (wanted.equals(raft)) {
+            findings.mistakes.add("The data stream address " + published + " of peer " + member.getId()
+                    + " is its Raft address: call setDataStreamAddress with the port " + actual.getPort());
+        } else if (wanted.getPort() != actual.getPort()) {
+            String message = mismatch + NettyConfigKeys.DataStream.PORT_KEY + " to " + wanted.getPort()
+                    + " in the properties of the server";
+            // If Raft's port is forwarded, as in a container, then this port probably is too.
+            boolean isRaftForwarded = raft.getPort()
+                    != server.getServerRpc().getInetSocketAddress().getPort();
+            if (NettyConfigKeys.DataStream.port(server.getProperties()) == 0
+                    || (!isRaftForwarded && isVacant(wanted))) {
+                findings.mistakes.add(message);
+            } else if (!isRaftForwarded) {
+                findings.doubts.add(message + ", unless the port is forwarded");
+            }
+        } else if (!actual.getAddress().isAnyLocalAddress() && !wanted.equals(actual) && isVacant(wanted)) {
+            findings.doubts.add(mismatch + NettyConfigKeys.DataStream.HOST_KEY + " to " + wanted.getHostString()
+                    + ", unless the members resolve that name to another address");
+        }
+        if (isLocalOnly(wanted) && !raft.isUnresolved() && !isLocalOnly(raft)) {
+            findings.doubts.add(
+                    "Members on other machines cannot use the data stream address " + published + " of peer "
+                            + member.getId() + ": call setDataStreamAddress with the host " + raft.getHostString());
+        }
+    }
+
+    private static boolean isLocalOnly(InetSocketAddress address) {
+        InetAddress host = address.getAddress();
+        return host != null && (host.isLoopbackAddress() || host.isAnyLocalAddress());
+    }
+
+    /** Returns true if the address belongs to this machine, and neither a server nor a proxy listens there. Sends nothing. */
+    private static boolean isVacant(InetSocketAddress address) {
+        try (Socket probe = new Socket()) {
+            probe.setReuseAddress(true);
+            probe.bind(address);
+            return true;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,364 @@
+package io.filereplication.plugin;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcFactory;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.rpc.RpcFactory;
+import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.security.TlsConf;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.NetUtils;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs. */
+@Timeout(value = 2, unit = TimeUnit.MINUTES)
+class SetupCheckTest {
+    private static final RaftGroupId GROUP = RaftGroupId.randomId();
+
+    @TempDir
+    Path directory;
+
+    private final List<AutoCloseable> opened = new ArrayList<>();
+    private final ByteArrayOutputStream log = new ByteArrayOutputStream();
+    private final PrintStream standardError = System.err;
+    private final RaftProperties properties = new RaftProperties();
+    private RaftPeer self = peer("n1");
+    private RaftPeer other = peer("n2");
+    private Consumer<FileReplicationPlugin.Builder> pluginChange = builder -> {};
+    private Parameters parameters;
+    private FileReplicationPlugin plugin;
+
+    private static RaftPeer peer(String id) {
+        return RaftPeer.newBuilder()
+                .setId(id)
+                .setAddress("127.0.0.1:" + FreePorts.next())
+                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
+                .build();
+    }
+
+    private static RaftPeer at(RaftPeer peer, String dataStreamAddress) {
+        return RaftPeer.newBuilder(peer).setDataStreamAddress(dataStreamAddress).build();
+    }
+
+    private static int port(String address) {
+        return NetUtils.createSocketAddr(address).getPort();
+    }
+
+    @BeforeEach
+    void setUp() {
+        System.setErr(new PrintStream(log, true, UTF_8));
+        RaftServerConfigKeys.setStorageDir(
+                properties, List.of(directory.resolve("raft").toFile()));
+        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
+        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Server.setPort(properties, port(self.getAddress()));
+        NettyConfigKeys.DataStream.setPort(properties, port(self.getDataStreamAddress()));
+    }
+
+    @AfterEach
+    void tearDown() throws Exception {
+        try {
+            stop();
+        } finally {
+            System.setErr(standardError);
+        }
+    }
+
+    private void stop() throws Exception {
+        for (AutoCloseable each : opened) {
+            each.close();
+        }
+        opened.clear();
+    }
+
+    /** The warnings and errors of the check. */
+    private String logged() {
+        return String.join(
+                "\n",
+                log.toString(UTF_8)
+                        .lines()
+                        .filter(line -> line.contains("SetupCheck -"))
+                        .toList());
+    }
+
+    private RaftServer start(Consumer<RaftServer.Builder> change) throws Exception {
+        parameters = new Parameters();
+        FileReplicationPlugin.Builder ofPlugin = FileReplicationPlugin.newBuilder()
+                .setServerId(self.getId())
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setSecrets(ClusterSecrets.of("test", new byte[32]))
+                .shipSnapshots();
+        pluginChange.accept(ofPlugin);
+        plugin = ofPlugin.build();
+        opened.add(plugin);
+        RaftServer.Builder builder = RaftServer.newBuilder()
+                .setServerId(self.getId())
+                .setGroup(RaftGroup.valueOf(GROUP, self, other))
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setStateMachineRegistry(id -> plugin.wrap(id, new BaseStateMachine()))
+                .setOption(RaftStorage.StartupOption.RECOVER);
+        change.accept(builder);
+        RaftServer server = builder.build();
+        opened.add(server);
+        server.start();
+        plugin.start(server);
+        return server;
+    }
+
+    private RaftServer start() throws Exception {
+        return start(server -> {});
+    }
+
+    private void assertRejected(Consumer<RaftServer.Builder> mistake, String... words) {
+        assertThatIllegalArgumentException().isThrownBy(() -> start(mistake)).withMessageContainingAll(words);
+    }
+
+    @Test
+    void rejectsAStateMachineThatIsNotFromThePlugin() {
+        assertRejected(
+                server -> server.setStateMachine(new BaseStateMachine()), "get no snapshots", "plugin.registry(");
+    }
+
+    @Test
+    void rejectsAWrapperThatTheServerDoesNotGet() {
+        StateMachine own = new BaseStateMachine();
+        assertRejected(
+                server -> {
+                    plugin.wrap(GROUP, own);
+                    server.setStateMachine(own);
+                },
+                "setStateMachine(plugin.wrap(");
+    }
+
+    @Test
+    void rejectsAServerWithoutTheParameters() {
+        assertRejected(server -> server.setParameters(new Parameters()), "setParameters(parameters)");
+    }
+
+    @Test
+    void rejectsACustomizerThatReplacesThePlugins() {
+        assertRejected(
+                server -> GrpcConfigKeys.Server.setServicesCustomizer(parameters, (builder, types) -> builder),
+                "setServicesCustomizer before the plugin is built");
+    }
+
+    @Test
+    void rejectsAnotherServerId() {
+        pluginChange = builder -> builder.setServerId(RaftPeerId.valueOf("n7"));
+        assertRejected(server -> {}, "The plugin has the id n7, but the server has n1");
+    }
+
+    @Test
+    void rejectsPropertiesWithoutTheDataStream() {
+        RaftProperties copy = new RaftProperties(properties);
+        copy.unset(RaftConfigKeys.DataStream.TYPE_KEY);
+        assertRejected(server -> server.setProperties(copy), "no data stream", "the same RaftProperties");
+    }
+
+    @Test
+    void rejectsAnotherPortThanThePublishedOne() {
+        NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
+        assertRejected(
+                server -> {},
+                "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + port(self.getDataStreamAddress()));
+    }
+
+    @Test
+    void namesAllMistakesAtOnce() {
+        self = at(self, self.getAddress());
+        other = at(other, "");
+        assertRejected(server -> {}, "is its Raft address", "no data stream address of [n2]", "setDataStreamAddresses");
+    }
+
+    @Test
+    void theBuilderRejectsAPeerWithoutAnAddress() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> FileReplicationPlugin.newBuilder().setDataStreamAddresses(List.of(at(other, ""))))
+                .withMessageContaining("Peer n2 has no data stream address");
+    }
+
+    @Test
+    void theBuildersAddressesReplaceWrongAndMissingOnes() throws Exception {
+        List<RaftPeer> right = List.of(self, other);
+        pluginChange = builder -> builder.setDataStreamAddresses(right);
+        self = at(self, self.getAddress());
+        other = at(other, "");
+
+        start();
+
+        assertThat(logged()).isEmpty();
+    }
+
+    @Test
+    void aGroupThatHasRunStartsAgainAndLogsItsMistakes() throws Exception {
+        start();
+        assertThat(logged()).isEmpty();
+        stop();
+
+        NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
+        start(server -> server.setParameters(new Parameters()));
+
+        assertThat(logged()).contains("ERROR", "setParameters(parameters)", NettyConfigKeys.DataStream.PORT_KEY);
+    }
+
+    @Test
+    void rejectsAnOlderGroupWithoutAddressesThatSwitchesThePluginOn() throws Exception {
+        self = at(self, "");
+        other = at(other, "");
+        try (RaftServer stock = RaftServer.newBuilder()
+                .setServerId(self.getId())
+                .setGroup(RaftGroup.valueOf(GROUP, self, other))
+                .setProperties(properties)
+                .setStateMachine(new BaseStateMachine())
+                .build()) {
+            stock.start();
+        }
+
+        assertRejected(server -> {}, "Peer n1 has no data stream address", "setDataStreamAddresses");
+    }
+
+    @Test
+    void aStateMachineThatInstallsSnapshotsItselfNeedsNoWrapper() throws Exception {
+        start(server -> server.setStateMachine(new BaseStateMachine() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                return CompletableFuture.completedFuture(first);
+            }
+        }));
+
+        assertThat(logged()).isEmpty();
+    }
+
+    @Test
+    void aProxyAtThePublishedPortIsOnlyAWarning() throws Exception {
+        opened.add(new ServerSocket(port(self.getDataStreamAddress()), 1, InetAddress.getLoopbackAddress()));
+        NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
+
+        start();
+
+        assertThat(logged()).contains("WARN", "unless the port is forwarded").doesNotContain("ERROR");
+    }
+
+    @Test
+    void aContainerMayForwardBothPorts() throws Exception {
+        GrpcConfigKeys.Server.setPort(properties, FreePorts.next());
+        NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
+
+        start();
+
+        assertThat(logged()).isEmpty();
+    }
+
+    @Test
+    void warnsOfSettingsThatMayBeIntended() throws Exception {
+        RaftProperties copiedTooEarly = new RaftProperties(properties);
+        self = at(self, "127.0.0.2:" + port(self.getDataStreamAddress()));
+        other = at(other, self.getDataStreamAddress());
+
+        start(server -> {
+            server.setProperties(copiedTooEarly);
+            RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> null);
+            NettyConfigKeys.DataStream.Client.setTlsConf(parameters, new TlsConf.Builder().build());
+        });
+
+        assertThat(logged())
+                .contains(
+                        "install.snapshot.enabled is true in the server, but false in the plugin",
+                        "setServerApiResolver before",
+                        "DataStream.Server.setTlsConf",
+                        "have the same data stream address",
+                        NettyConfigKeys.DataStream.HOST_KEY + " to 127.0.0.2")
+                .doesNotContain("ERROR");
+    }
+
+    @Test
+    void checksAGroupThatIsAddedLater() throws Exception {
+        RaftServer server = start(builder -> builder.setGroup(null));
+        assertThat(logged()).contains("registry is not in use");
+
+        RaftGroup added = RaftGroup.valueOf(GROUP, self, at(other, ""));
+        server.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
+
+        await().atMost(Duration.ofMinutes(1)).until(() -> logged().contains("no data stream address of [n2]"));
+    }
+
+    /** An application's own RPC type. */
+    public static class OwnGrpc implements RpcType {
+        @Override
+        public String name() {
+            return getClass().getName();
+        }
+
+        @Override
+        public RpcFactory newFactory(Parameters given) {
+            return new GrpcFactory(given) {};
+        }
+    }
+
+    /** Drops the plugin's interceptors. */
+    public static final class OwnGrpcWithoutParameters extends OwnGrpc {
+        @Override
+        public RpcFactory newFactory(Parameters given) {
+            return new GrpcFactory(new Parameters());
+        }
+    }
+
+    @Test
+    void acceptsAnRpcTypeWhoseFactoryIsAGrpcFactory() throws Exception {
+        RaftConfigKeys.Rpc.setType(properties, new OwnGrpc());
+
+        start();
+
+        assertThat(logged()).isEmpty();
+    }
+
+    @Test
+    void rejectsAnRpcTypeThatDropsTheParameters() {
+        RaftConfigKeys.Rpc.setType(properties, new OwnGrpcWithoutParameters());
+        assertRejected(server -> {}, "does not use the plugin's Parameters");
+    }
+}
