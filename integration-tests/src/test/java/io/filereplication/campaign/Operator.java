@@ -225,7 +225,12 @@ final class Operator {
     }
 
     /** Ratis checks neither the files nor the quorum. So this needs undamaged members that all run, and counts as forced. */
-    private String reconfigure(Machine leader) throws IOException {
+    private String reconfigure(Machine leader) throws IOException, InterruptedException {
+        // The leader would step down at once if it has not heard from a member that has just started.
+        boolean unused = Polling.until(
+                timeout(),
+                () -> cluster.running().stream()
+                        .allMatch(machine -> machine.status().leader() != null));
         RaftServer server = leader.node().server();
         RaftGroupId group = leader.node().group().id();
         RaftConfiguration now = server.getDivision(group).getRaftConf();
@@ -244,7 +249,7 @@ final class Operator {
         List<RaftPeer> others = now.getCurrentPeers().stream()
                 .filter(peer -> !peer.getId().equals(server.getId()))
                 .toList();
-        var unused = server.setConfigurationAsync(
+        var unusedReply = server.setConfigurationAsync(
                 new SetConfigurationRequest(ClientId.randomId(), server.getId(), group, 1, others));
         return open(true, "requested").text();
     }

@@ -316,7 +316,8 @@ final class Repair {
     private boolean acceptsPuts() {
         for (Machine machine : cluster.running()) {
             if (!writing.contains(machine.id())) {
-                CompletableFuture<Outcome> put = machine.process().workload().put(Workload.KEEP);
+                CompletableFuture<Outcome> put =
+                        machine.process().workload().put(machine.isFiltered() ? Workload.KEEP : Workload.HOT);
                 if (!succeeds(put) || put.join() != Outcome.DONE) {
                     return not("a put through " + machine + " fails");
                 }
