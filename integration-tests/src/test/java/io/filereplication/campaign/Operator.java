@@ -89,6 +89,7 @@ final class Operator {
             case MEND_NETWORK -> mendNetwork();
             case WRITE -> write(2 + random.nextInt(6), 6);
             case WRITE_MUCH -> write(2 * Cluster.SNAPSHOT_ENTRIES, 16);
+            case AWAIT_CATCH_UP -> awaitCatchUp(machines.get(0));
             case IDLE -> idle();
             case AWAIT_BOOTSTRAP -> awaitBootstrap();
         };
@@ -225,12 +226,7 @@ final class Operator {
     }
 
     /** Ratis checks neither the files nor the quorum. So this needs undamaged members that all run, and counts as forced. */
-    private String reconfigure(Machine leader) throws IOException, InterruptedException {
-        // The leader would step down at once if it has not heard from a member that has just started.
-        boolean unused = Polling.until(
-                timeout(),
-                () -> cluster.running().stream()
-                        .allMatch(machine -> machine.status().leader() != null));
+    private String reconfigure(Machine leader) throws IOException {
         RaftServer server = leader.node().server();
         RaftGroupId group = leader.node().group().id();
         RaftConfiguration now = server.getDivision(group).getRaftConf();
@@ -249,7 +245,7 @@ final class Operator {
         List<RaftPeer> others = now.getCurrentPeers().stream()
                 .filter(peer -> !peer.getId().equals(server.getId()))
                 .toList();
-        var unusedReply = server.setConfigurationAsync(
+        var unused = server.setConfigurationAsync(
                 new SetConfigurationRequest(ClientId.randomId(), server.getId(), group, 1, others));
         return open(true, "requested").text();
     }
@@ -376,6 +372,18 @@ final class Operator {
         cluster.clients.pace = Pace.PAUSED;
         Polling.pause(cluster.electionTimeout);
         return "";
+    }
+
+    private String awaitCatchUp(Machine machine) throws InterruptedException {
+        cluster.clients.pace = Pace.PAUSED;
+        boolean isCaughtUp = Polling.until(
+                timeout().multipliedBy(2),
+                () -> machine.isRunning()
+                        && cluster.leader()
+                                .filter(leader -> leader.status().committedIndex()
+                                        == machine.status().committedIndex())
+                                .isPresent());
+        return isCaughtUp ? "has caught up" : "is behind";
     }
 
     private String awaitBootstrap() throws InterruptedException {

@@ -95,7 +95,7 @@ final class Plan {
             case 0 -> singleSteps(2);
             case 1 -> changeMembers();
             default -> {
-                add(Action.WRITE);
+                add(Action.AWAIT_CATCH_UP, Who.FIRST);
                 add(Action.RECONFIGURE, Who.LEADER);
                 add(Action.WRITE);
             }
@@ -162,8 +162,9 @@ final class Plan {
             add(Action.STOP, Who.NEXT);
             add(Action.WRITE_MUCH);
             add(Action.START, Who.FIRST);
-            add(Action.WRITE);
+            add(Action.AWAIT_CATCH_UP, Who.FIRST);
             add(Action.START, Who.NEXT);
+            add(Action.AWAIT_CATCH_UP, Who.NEXT);
         }
         add(Action.WRITE);
     }

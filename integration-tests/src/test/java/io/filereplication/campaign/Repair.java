@@ -129,6 +129,9 @@ final class Repair {
 
     /** Does what a node's own status asks for. */
     private void follow(Machine machine) throws IOException, InterruptedException {
+        if (promise.keepsLog() && says(machine, "have diverged")) {
+            throw new Violation("The logs have diverged, although only a minority of the disks was damaged");
+        }
         if (says(machine, "have diverged") || says(machine, "another history")) {
             promise.alarm();
         }

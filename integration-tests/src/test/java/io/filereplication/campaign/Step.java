@@ -46,6 +46,8 @@ record Step(Action action, Who who, long seed) {
         WRITE_MUCH,
         /** Pauses the clients until the next {@code WRITE}. */
         IDLE,
+        /** Pauses the clients, and waits for some elections or until the node has the leader's commit index. */
+        AWAIT_CATCH_UP,
         /** Waits for a leader as long as a bootstrap waits for silent members. */
         AWAIT_BOOTSTRAP
     }
