@@ -86,6 +86,12 @@ final class Operator {
             case CUT_ONE_LINK -> cutOneLink(machines.get(0));
             case STALL_DOWNLOADS ->
                 cut(Fault.SILENCE, link -> link.isForFiles() && link.from() == machines.get(0).number);
+            case STALL_DOWNLOADS_EXCEPT_FROM_FIRST ->
+                cut(
+                        Fault.SILENCE,
+                        link -> link.isForFiles()
+                                && link.from() == machines.get(0).number
+                                && link.to() != cast.get(0).number);
             case MEND_NETWORK -> mendNetwork();
             case WRITE -> write(2 + random.nextInt(6), 6);
             case WRITE_MUCH -> write(2 * Cluster.SNAPSHOT_ENTRIES, 16);
@@ -383,7 +389,7 @@ final class Operator {
                                 .filter(leader -> leader.status().committedIndex()
                                         == machine.status().committedIndex())
                                 .isPresent());
-        return isCaughtUp ? "has caught up" : "is behind";
+        return isCaughtUp ? "has caught up" : "is behind: " + machine.describe();
     }
 
     private String awaitBootstrap() throws InterruptedException {

@@ -163,8 +163,10 @@ final class Plan {
             add(Action.WRITE_MUCH);
             add(Action.START, Who.FIRST);
             add(Action.AWAIT_CATCH_UP, Who.FIRST);
+            add(Action.STALL_DOWNLOADS_EXCEPT_FROM_FIRST, Who.NEXT);
             add(Action.START, Who.NEXT);
             add(Action.AWAIT_CATCH_UP, Who.NEXT);
+            add(Action.MEND_NETWORK);
         }
         add(Action.WRITE);
     }

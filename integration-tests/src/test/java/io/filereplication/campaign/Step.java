@@ -39,6 +39,8 @@ record Step(Action action, Who who, long seed) {
         CUT_ONE_LINK,
         /** Raft's messages pass, but files and snapshots do not reach these machines. */
         STALL_DOWNLOADS,
+        /** The same, but the first machine of the cast can still send them. */
+        STALL_DOWNLOADS_EXCEPT_FROM_FIRST,
         MEND_NETWORK,
         /** Waits for a few acknowledged changes, or for some elections. */
         WRITE,
