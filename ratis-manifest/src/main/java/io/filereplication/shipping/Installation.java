@@ -3,7 +3,9 @@ package io.filereplication.shipping;
 import io.filereplication.SnapshotId;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
+import io.filereplication.snapshot.SnapshotStore;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -12,8 +14,11 @@ import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Objects;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
@@ -32,8 +37,12 @@ import org.slf4j.LoggerFactory;
  *   sm/         moves to .filereplication/replaced/
  *   downloaded/ moves to sm/           the state machine loads it, and Ratis deletes its old log in the background
  *   installing  becomes installed
- *   replaced/   moves to discarded-N/  deleted in the background
+ *   replaced/   moves to discarded-N/  deleted in the background; files that belong to no snapshot move to other-files/
  * </pre>
+ *
+ * <p>For a state machine with {@link SnapshotDirectories} of its own, the markers stay in the Raft directory, and the file
+ * {@code directories} beside them has the two paths, one in each line. The exchange must be complete before the state machine is
+ * initialized and can name them.
  *
  * <p>If the process ends in between, the next start goes on from there. It also deletes what is left of the old log, because Ratis
  * 3.3.0 could not append to that (RATIS-2507).
@@ -45,10 +54,17 @@ final class Installation {
     private static final String CONFIGURATION = "raft-meta.conf";
     private static final String INSTALLING = "installing";
     private static final String DISCARDED = "discarded-";
+    private static final String DIRECTORIES = "directories";
+    /** The part of a name in which two snapshots differ: a number, a digest or a UUID. */
+    private static final Pattern VARYING = Pattern.compile("[0-9a-f-]*[0-9][0-9a-f-]*");
+
+    private static final int MAX_LOGGED_NAMES = 10;
     private static final Pattern LOG_FILE = Pattern.compile("log_(?:inprogress_)?(\\d+).*");
 
     private final RaftStorage storage;
+    private final SnapshotDirectories directories;
     private final Path stateMachine;
+    private final Path markers;
     private final Path directory;
     private final Path downloaded;
     private final Path replaced;
@@ -56,21 +72,86 @@ final class Installation {
     private final Path installed;
     private final NodeLog log;
 
-    /** {@code directory} exists, and is on the file system of the Raft directory. */
-    Installation(RaftStorage storage, Path directory, NodeLog log) {
+    private Installation(RaftStorage storage, SnapshotDirectories directories, NodeLog log) {
         this.storage = storage;
-        this.stateMachine = storage.getStorageDir().getStateMachineDir().toPath();
-        this.directory = directory;
-        this.downloaded = downloadedIn(directory);
+        this.directories = directories;
+        this.stateMachine = directories.files();
+        this.markers = SnapshotDirectories.inRaft(storage).own();
+        this.directory = directories.own();
+        this.downloaded = directories.downloaded();
         this.replaced = directory.resolve("replaced");
-        this.installing = directory.resolve(INSTALLING);
-        this.installed = directory.resolve("installed");
+        this.installing = markers.resolve(INSTALLING);
+        this.installed = markers.resolve("installed");
         this.log = log;
     }
 
-    /** The place for a complete snapshot that waits for its installation. */
-    static Path downloadedIn(Path directory) {
-        return directory.resolve("downloaded");
+    /** Returns the installation with the directories of the last process. */
+    static Installation open(RaftStorage storage, NodeLog log) throws IOException {
+        SnapshotDirectories raft = SnapshotDirectories.inRaft(storage);
+        if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
+            // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
+            deleteAll(raft.own());
+        }
+        Files.createDirectories(raft.own());
+        Path recorded = raft.own().resolve(DIRECTORIES);
+        if (!Files.exists(recorded)) {
+            return new Installation(storage, raft, log);
+        }
+        List<String> paths = Files.readAllLines(recorded);
+        if (paths.size() != 2 || !paths.stream().allMatch(path -> path.startsWith("/"))) {
+            throw new IOException(recorded + " must have two absolute paths: delete the file, then start again");
+        }
+        return new Installation(storage, new SnapshotDirectories(Path.of(paths.get(0)), Path.of(paths.get(1))), log);
+    }
+
+    /** Returns the installation with the directories that the state machine names now. No installation may be under way. */
+    Installation moveTo(SnapshotDirectories next) throws IOException {
+        Installation moved = new Installation(storage, next, log);
+        if (!next.work().equals(directories.work())) {
+            // A store in the new place may be left from an earlier group with this id.
+            moved.deleteWork();
+            if (directory.equals(markers)) {
+                deleteWork();
+            } else if (Files.exists(directories.work())) {
+                // If this Raft directory is a copy, the original may still use that directory.
+                log.warn(LOG, "no longer uses {}: delete it, unless another server does", directories.work());
+            }
+        }
+        makeDirectories(next.own());
+        if (next.equals(SnapshotDirectories.inRaft(storage))) {
+            Files.deleteIfExists(markers.resolve(DIRECTORIES));
+        } else if (!next.equals(directories)) {
+            replace(markers, DIRECTORIES, (next.files() + "\n" + next.work() + "\n").getBytes(StandardCharsets.UTF_8));
+        }
+        return moved;
+    }
+
+    /** Deletes the store, which must be closed, and everything else that can be fetched again. */
+    private void deleteWork() throws IOException {
+        if (!directory.equals(markers)) {
+            deleteAll(directories.work());
+            return;
+        }
+        for (String name : SnapshotStore.NAMES) {
+            deleteAll(directories.work().resolve(name));
+        }
+        discardReplaced();
+        deleteDiscarded();
+    }
+
+    /** Deletes a work directory outside the Raft directory. Nobody else would, and its links keep the space of deleted snapshots. */
+    void onGroupRemoved() {
+        try {
+            if (!directory.equals(markers) && !Files.exists(installing)) {
+                deleteWork();
+            }
+        } catch (IOException | UncheckedIOException e) {
+            log.warn(LOG, "cannot delete {} of the removed group: {}", directories.work(), e.toString());
+        }
+    }
+
+    SnapshotDirectories directories() {
+        return directories;
     }
 
     /** The directory with the old files of the state machine, until the new ones are loaded. */
@@ -107,7 +188,7 @@ final class Installation {
     void begin(SnapshotId snapshot, LogEntryProto configuration) throws IOException {
         replace(storage.getStorageDir().getCurrentDir().toPath(), CONFIGURATION, configuration.toByteArray());
         try {
-            replace(directory, INSTALLING, snapshot.toString().getBytes(StandardCharsets.US_ASCII));
+            replace(markers, INSTALLING, snapshot.toString().getBytes(StandardCharsets.US_ASCII));
         } catch (IOException e) {
             // Otherwise the next start would install a snapshot that the state machine has passed by then.
             Files.deleteIfExists(installing);
@@ -135,8 +216,20 @@ final class Installation {
                         + stateMachine + " away, then start again");
             }
         }
+        Path above = Objects.requireNonNull(stateMachine.getParent());
+        makeDirectories(above);
         Files.move(downloaded, stateMachine, StandardCopyOption.ATOMIC_MOVE);
-        DurableFiles.LOCAL.syncAll(directory, storage.getStorageDir().getRoot().toPath());
+        DurableFiles.LOCAL.syncAll(directory, above);
+    }
+
+    /** Durable on return. */
+    private static void makeDirectories(Path path) throws IOException {
+        Path above = path.getParent();
+        if (above != null && !Files.isDirectory(path)) {
+            makeDirectories(above);
+            Files.createDirectories(path);
+            DurableFiles.LOCAL.sync(above);
+        }
     }
 
     private static boolean isEmpty(Path path) throws IOException {
@@ -147,8 +240,48 @@ final class Installation {
 
     /** The state machine has loaded the snapshot. The next one may be installed now. */
     void loaded() throws IOException {
+        saveOtherFiles();
         DurableFiles.LOCAL.move(installing, installed);
         discardReplaced();
+    }
+
+    /**
+     * Saves the replaced files whose names are unlike those of the new snapshot, until the next installation finds such files. They do not
+     * go back to the state machine, because they may belong to its old state, like a journal.
+     */
+    private void saveOtherFiles() throws IOException {
+        Set<String> patterns =
+                names(stateMachine).stream().map(Installation::pattern).collect(Collectors.toSet());
+        List<String> others = names(replaced).stream()
+                .filter(name -> !patterns.contains(pattern(name)))
+                .sorted()
+                .toList();
+        if (others.isEmpty()) {
+            return;
+        }
+        Path saved = directory.resolve("other-files");
+        discard(saved);
+        Files.createDirectory(saved);
+        log.warn(
+                LOG,
+                "a snapshot has replaced the directory {}, which also had {} other files or directories: {}. They are in {} now."
+                        + " Store such files outside the snapshot directory, or name them in getLatestSnapshot()",
+                stateMachine,
+                others.size(),
+                others.subList(0, Math.min(others.size(), MAX_LOGGED_NAMES)),
+                saved);
+        for (String name : others) {
+            Files.move(replaced.resolve(name), saved.resolve(name));
+        }
+    }
+
+    private static String pattern(String name) {
+        return VARYING.matcher(name.replaceFirst("(\\.md5|\\.tmp)+$", "")).replaceAll("#");
+    }
+
+    private static List<String> names(Path in) {
+        String[] names = in.toFile().list();
+        return names == null ? List.of() : List.of(names);
     }
 
     /**
@@ -182,7 +315,7 @@ final class Installation {
     }
 
     /** Deletes a directory with all files, if it exists. */
-    static void deleteAll(Path top) throws IOException {
+    private static void deleteAll(Path top) throws IOException {
         if (!Files.exists(top)) {
             return;
         }

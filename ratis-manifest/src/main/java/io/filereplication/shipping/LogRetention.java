@@ -14,6 +14,13 @@ import org.jspecify.annotations.Nullable;
  * <p>Only the thread that applies the log uses the indexes, except before that thread starts.
  */
 final class LogRetention {
+    /** The method of Ratis that compares the applied index with the last snapshot. */
+    static final String DECIDING_METHOD = "shouldTakeSnapshot";
+
+    static final String DECIDING_CLASS = "StateMachineUpdater";
+    /** Ratis's method is the fifth frame, or a later one if the application wraps the plugin's state machine. */
+    private static final int MAX_FRAMES = 10;
+
     private final StateMachine own;
     private final SnapshotPublisher publisher;
     private final LongSupplier leastNeeded;
@@ -60,8 +67,9 @@ final class LogRetention {
 
     /**
      * The last applied entry as Ratis must see it. During a lease Ratis knows only an older snapshot, and would request the next one after
-     * each entry: it would wait for the entry, list the snapshots, and log a line. Ratis decides this on the thread that applies the log,
-     * and calls this method there for nothing else. So that thread sees no new entries until a snapshot is due or the lease has ended.
+     * each entry: it would wait for the entry, list the snapshots, and log a line. So the method that decides this sees no new
+     * entries until a snapshot is due or the lease has ended. Only the stack identifies it, because the application's code runs on the same
+     * thread. The stack is read only during a lease.
      */
     TermIndex lastApplied() {
         TermIndex last = own.getLastAppliedTermIndex();
@@ -70,8 +78,18 @@ final class LogRetention {
         }
         boolean isEarly =
                 last.getIndex() - reported >= entriesPerSnapshot && last.getIndex() - taken < entriesPerSnapshot;
+        if (isEarly && !isRatisDeciding()) {
+            return last;
+        }
         boolean isQuiet = isEarly && leastNeeded.getAsLong() <= taken;
         isRepeatedCall = isEarly && !isQuiet;
         return isQuiet ? TermIndex.valueOf(last.getTerm(), reported) : last;
+    }
+
+    private static boolean isRatisDeciding() {
+        return StackWalker.getInstance()
+                .walk(frames -> frames.limit(MAX_FRAMES)
+                        .anyMatch(frame -> frame.getClassName().endsWith(DECIDING_CLASS)
+                                && frame.getMethodName().equals(DECIDING_METHOD)));
     }
 }

@@ -1,11 +1,11 @@
 package io.filereplication.shipping;
 
-import io.filereplication.FilePath;
 import io.filereplication.SnapshotId;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
+import io.filereplication.log.NodeLog;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -18,6 +18,7 @@ import org.apache.ratis.proto.RaftProtos.StateMachineLogEntryProto;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.FileInfo;
@@ -45,6 +46,7 @@ public final class ShippedStateMachine
     private final RaftGroupId group;
     private final SnapshotParts.Opener opener;
     private final long entriesPerSnapshot;
+    private final Reload reload;
 
     /** Null until Ratis initializes the group. */
     private volatile @Nullable Opened opened;
@@ -56,7 +58,8 @@ public final class ShippedStateMachine
             SnapshotInstaller installer,
             CatchUpLease lease,
             SnapshotPublisher publisher,
-            LogRetention retention) {}
+            LogRetention retention,
+            ShippedEvents events) {}
 
     /** {@code entriesPerSnapshot}: the number of log entries after which Ratis requests a snapshot. */
     public ShippedStateMachine(
@@ -65,6 +68,7 @@ public final class ShippedStateMachine
         this.group = group;
         this.opener = opener;
         this.entriesPerSnapshot = entriesPerSnapshot;
+        this.reload = new Reload(own, group);
     }
 
     /** The application's state machine. */
@@ -86,37 +90,50 @@ public final class ShippedStateMachine
             throw new IOException("The state machine was wrapped for " + group + ", but the server uses it for " + id
                     + ": pass that id to wrap(), or use setStateMachineRegistry(plugin.registry(...))");
         }
-        Path root = storage.getStorageDir().getRoot().toPath();
-        Path directory = root.resolve(FilePath.RESERVED_SEGMENT);
-        if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
-            // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
-            Installation.deleteAll(directory);
+        NodeLog log = NodeLog.of(RaftIds.nodeId(server.getId()), RaftIds.groupId(group), System::nanoTime);
+        Installation before = Installation.open(storage, log);
+        SnapshotId begun = before.begun();
+        if (begun != null) {
+            log.info(LOG, "goes on installing snapshot {}, which was interrupted", begun);
+            before.exchange();
         }
-        Files.createDirectories(directory);
-        SnapshotParts parts = opener.open(server, root, Installation.downloadedIn(directory));
+        own.initialize(server, id, storage);
         boolean isOpen = false;
         Opened now;
         try {
-            Path files = storage.getStorageDir().getStateMachineDir().toPath();
-            now = wire(server, parts, files, new Installation(storage, directory, parts.log()));
-            opened = now;
-            now.installer().initialize(server, id, storage);
+            if (begun != null) {
+                reload.loadUnlessLoaded(begun, before);
+                before.loaded();
+            }
+            long loaded = Indexes.snapshot(own);
+            boolean wasInstalled = before.deleteOldLog(loaded);
+            // Most state machines know their directories only now.
+            Installation installation =
+                    before.moveTo(SnapshotDirectories.of(storage, own.getStateMachineStorage(), group));
+            installation.discardReplaced();
+            now = wire(server, installation);
             now.retention().onLoaded();
+            if (wasInstalled) {
+                now.lease().begin(loaded);
+            }
+            opened = now;
             isOpen = true;
         } finally {
             if (!isOpen) {
-                parts.close().run();
+                Closer.closeQuietly(own);
             }
         }
-        parts.scheduler().executeSoon(now.installer()::deleteDiscarded);
-        parts.scheduler().executeSoon(this::poll);
+        now.parts().scheduler().executeSoon(now.installer()::deleteDiscarded);
+        now.parts().scheduler().executeSoon(this::poll);
     }
 
-    private Opened wire(RaftServer server, SnapshotParts parts, Path files, Installation installation) {
+    private Opened wire(RaftServer server, Installation installation) throws IOException {
+        SnapshotDirectories directories = installation.directories();
+        SnapshotParts parts = opener.open(server, directories.work(), directories.downloaded());
         CatchUpLease lease = new CatchUpLease(own, server.getId(), parts.download());
-        SnapshotInstaller installer = new SnapshotInstaller(own, group, files, installation, parts, lease);
+        SnapshotInstaller installer = new SnapshotInstaller(reload, installation, parts, lease);
         StoreHistory history = new StoreHistory(parts, installer);
-        SnapshotPublisher publisher = new SnapshotPublisher(own, files, parts, installer, history);
+        SnapshotPublisher publisher = new SnapshotPublisher(own, directories.files(), parts, installer, history);
         return new Opened(
                 server,
                 parts,
@@ -124,7 +141,8 @@ public final class ShippedStateMachine
                 installer,
                 lease,
                 publisher,
-                new LogRetention(own, publisher, parts.store()::leastNeeded, entriesPerSnapshot));
+                new LogRetention(own, publisher, parts.store()::leastNeeded, entriesPerSnapshot),
+                new ShippedEvents(own, RaftGroupMemberId.valueOf(server.getId(), group), installation::onGroupRemoved));
     }
 
     /** Finds changes that nobody reports: the log continues without the download, this member has caught up, a snapshot was written in the background. */
@@ -231,6 +249,24 @@ public final class ShippedStateMachine
         };
     }
 
+    @Override
+    public LifeCycle.State getLifeCycleState() {
+        return reload.state();
+    }
+
+    @Override
+    public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
+        CompletableFuture<Message> reply = own.applyTransaction(transaction);
+        reload.track(reply);
+        return reply;
+    }
+
+    @Override
+    public EventApi event() {
+        Opened now = opened;
+        return now == null ? own.event() : now.events();
+    }
+
     // A snapshot of this member.
 
     @Override
@@ -272,11 +308,6 @@ public final class ShippedStateMachine
     }
 
     @Override
-    public EventApi event() {
-        return own.event();
-    }
-
-    @Override
     public LeaderEventApi leaderEvent() {
         return own.leaderEvent();
     }
@@ -284,11 +315,6 @@ public final class ShippedStateMachine
     @Override
     public FollowerEventApi followerEvent() {
         return this;
-    }
-
-    @Override
-    public LifeCycle.State getLifeCycleState() {
-        return own.getLifeCycleState();
     }
 
     @Override
@@ -330,11 +356,6 @@ public final class ShippedStateMachine
     public TransactionContext applyTransactionSerial(TransactionContext transaction)
             throws InvalidProtocolBufferException {
         return own.applyTransactionSerial(transaction);
-    }
-
-    @Override
-    public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
-        return own.applyTransaction(transaction);
     }
 
     @Override

@@ -3,33 +3,23 @@ package io.filereplication.shipping;
 import io.filereplication.SnapshotId;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
-import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.storage.RaftStorage;
-import org.apache.ratis.statemachine.SnapshotInfo;
-import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.statemachine.StateMachineStorage;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Installs a downloaded snapshot into the application's state machine, when Ratis calls for it or when a restart finds an interrupted
- * installation. {@link Installation} has the steps on the disk.
+ * Installs a downloaded snapshot into the application's state machine when Ratis calls for it.
+ * {@link Installation} has the steps on the disk.
  *
  * <p>Thread-safe. The lock of this object keeps the download from changing while its files are installed.
  */
 final class SnapshotInstaller {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotInstaller.class);
 
-    private final StateMachine own;
-    private final RaftGroupId group;
-    private final Path files;
+    private final Reload reload;
     private final Installation installation;
     private final SnapshotParts parts;
     private final CatchUpLease lease;
@@ -38,66 +28,11 @@ final class SnapshotInstaller {
     /** The snapshot that Ratis was told to install, until the state machine has loaded it. */
     private volatile @Nullable SnapshotId installing;
 
-    /** {@code files} is the directory of the state machine's snapshots. */
-    SnapshotInstaller(
-            StateMachine own,
-            RaftGroupId group,
-            Path files,
-            Installation installation,
-            SnapshotParts parts,
-            CatchUpLease lease) {
-        this.own = own;
-        this.group = group;
-        this.files = files;
+    SnapshotInstaller(Reload reload, Installation installation, SnapshotParts parts, CatchUpLease lease) {
+        this.reload = reload;
         this.installation = installation;
         this.parts = parts;
         this.lease = lease;
-    }
-
-    /** Initializes the state machine, and finishes an installation that the last process has begun. */
-    void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) throws IOException {
-        SnapshotId begun = installation.begun();
-        if (begun != null) {
-            parts.log().info(LOG, "goes on installing snapshot {}, which was interrupted", begun);
-            installation.exchange();
-        }
-        own.initialize(server, id, storage);
-        if (begun != null) {
-            requireLoaded(begun);
-            installation.loaded();
-        }
-        requireSnapshotDirectory();
-        long loaded = Indexes.snapshot(own);
-        if (installation.deleteOldLog(loaded)) {
-            lease.begin(loaded);
-        }
-        installation.discardReplaced();
-    }
-
-    private void requireSnapshotDirectory() throws IOException {
-        StateMachineStorage storage = own.getStateMachineStorage();
-        if (storage != null
-                && storage.getSnapshotDir() != null
-                && !storage.getSnapshotDir().toPath().toAbsolutePath().equals(files.toAbsolutePath())) {
-            throw new IOException("The state machine of group " + group + " has its snapshots in "
-                    + storage.getSnapshotDir() + ", but shipSnapshots() needs them below " + files);
-        }
-    }
-
-    /** Throws if the state machine has not loaded this snapshot. The leader counts it as installed here, so an older state must not go on. */
-    private void requireLoaded(SnapshotId snapshot) throws IOException {
-        SnapshotInfo info = own.getLatestSnapshot();
-        TermIndex loaded = info == null ? null : info.getTermIndex();
-        // A state machine may write a newer snapshot while it loads this one.
-        if (loaded == null
-                || loaded.getIndex() < snapshot.index()
-                || (loaded.getIndex() == snapshot.index() && loaded.getTerm() != snapshot.term())) {
-            throw new IOException(
-                    "The state machine of group " + group + " did not load snapshot " + snapshot + " from "
-                            + files + ", its newest one is " + loaded
-                            + ". The node stops, because the group counts on this snapshot."
-                            + " The old files are in " + installation.replaced());
-        }
     }
 
     /** Deletes the files that installations have replaced. Blocks. */
@@ -154,7 +89,7 @@ final class SnapshotInstaller {
 
     void pause() {
         try {
-            own.pause();
+            reload.pause();
         } catch (RuntimeException e) {
             // Ratis 3.3.0 now waits until the next start.
             parts.log()
@@ -171,13 +106,13 @@ final class SnapshotInstaller {
     boolean reinitialize() throws IOException {
         SnapshotId snapshot = installing;
         if (snapshot == null) {
-            own.reinitialize();
+            reload.resume();
             return false;
         }
         try {
+            reload.awaitTransactions();
             installation.exchange();
-            own.reinitialize();
-            requireLoaded(snapshot);
+            reload.load(snapshot, installation);
             installation.loaded();
         } catch (IOException | RuntimeException e) {
             parts.log()

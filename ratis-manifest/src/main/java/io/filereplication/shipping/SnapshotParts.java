@@ -25,15 +25,15 @@ public record SnapshotParts(
         NodeLog log,
         Consumer<Collection<RaftPeer>> members,
         Runnable close) {
-    /** Creates the parts when Ratis has opened the group's Raft directory. */
+    /** Creates the parts when the application's state machine is initialized. */
     @FunctionalInterface
     public interface Opener {
         /**
          * Opens the parts of one group.
          *
-         * @param raftDirectory the group's Raft directory
+         * @param directory for the store, on the file system of the state machine's snapshots
          * @param downloaded for a complete snapshot
          */
-        SnapshotParts open(RaftServer server, Path raftDirectory, Path downloaded) throws IOException;
+        SnapshotParts open(RaftServer server, Path directory, Path downloaded) throws IOException;
     }
 }

@@ -2,19 +2,12 @@ package io.filereplication.shipping;
 
 import io.filereplication.SnapshotId;
 import io.filereplication.StorageException;
-import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.util.MD5FileUtil;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -84,7 +77,9 @@ final class SnapshotPublisher {
         }
         Offered next = new Offered(new SnapshotId(info.getTerm(), info.getIndex()), storeHistory.changes());
         boolean isDue = !next.id().equals(failed) || System.nanoTime() - retryAtNanos >= 0;
-        if (!next.equals(offered) && isDue && isOffering.compareAndSet(false, true)) {
+        // A state machine may write into the files that it was given, and leave copies as its snapshot.
+        boolean isMissing = !next.equals(offered) || parts.store().isDamaged(next.id());
+        if (isMissing && isDue && isOffering.compareAndSet(false, true)) {
             if (!parts.scheduler().tryExecute(() -> offer(next, info))) {
                 isOffering.set(false);
             }
@@ -99,7 +94,7 @@ final class SnapshotPublisher {
     private void offer(Offered next, SnapshotInfo info) {
         SnapshotId id = next.id();
         try {
-            parts.store().add(id, ownFiles(info, directory));
+            parts.store().add(id, NamedFiles.of(info, directory));
             offered = next;
         } catch (StorageException e) {
             failed = id;
@@ -113,32 +108,5 @@ final class SnapshotPublisher {
         } finally {
             isOffering.set(false);
         }
-    }
-
-    /** Ratis leaves a {@code .md5} file beside each installed file. So a state machine may need one that it writes, but does not name. */
-    private static List<OwnFile> ownFiles(SnapshotInfo info, Path directory) throws StorageException {
-        Map<String, OwnFile> files = new LinkedHashMap<>();
-        for (FileInfo file : info.getFiles()) {
-            OwnFile named = ownFile(file, directory);
-            files.put(named.name(), named);
-            Path md5 = Path.of(named.path() + MD5FileUtil.MD5_SUFFIX);
-            if (named.md5() == null && Files.isRegularFile(md5)) {
-                String name = named.name() + MD5FileUtil.MD5_SUFFIX;
-                files.putIfAbsent(name, new OwnFile(name, md5, null));
-            }
-        }
-        return List.copyOf(files.values());
-    }
-
-    private static OwnFile ownFile(FileInfo file, Path directory) throws StorageException {
-        Path path = file.getPath().toAbsolutePath().normalize();
-        Path root = directory.toAbsolutePath().normalize();
-        if (!path.startsWith(root)) {
-            throw new StorageException(path + " is not below " + root);
-        }
-        return new OwnFile(
-                root.relativize(path).toString(),
-                path,
-                file.getFileDigest() == null ? null : file.getFileDigest().toString());
     }
 }

@@ -6,7 +6,8 @@
  *
  * <ul>
  *   <li>On the receiver, {@code NotificationHandler} replies to the leader and drives the download, {@code LeaderCheck} selects the
- *       offers, {@code SnapshotInstaller} loads the snapshot, and {@code CatchUpLease} holds the senders' logs until it has caught up.
+ *       offers, {@code SnapshotInstaller} exchanges the files, {@code Reload} has them loaded, and
+ *       {@code CatchUpLease} holds the senders' logs until it has caught up.
  *   <li>On a sender, {@code SnapshotPublisher} offers each new snapshot, and {@code LogRetention} keeps leased entries from a purge.
  * </ul>
  *

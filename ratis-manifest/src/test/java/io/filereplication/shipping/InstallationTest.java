@@ -14,6 +14,7 @@ import java.util.UUID;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -41,11 +42,12 @@ class InstallationTest {
                 .setStorageFreeSpaceMin(SizeInBytes.ZERO)
                 .build();
         storage.initialize();
+        storage.getMetadataFile().persist(RaftStorageMetadata.valueOf(1, null));
         own = storage.getStorageDir().getStateMachineDir().toPath();
         directory =
                 Files.createDirectory(storage.getStorageDir().getRoot().toPath().resolve(".filereplication"));
         write(own, "old");
-        write(Installation.downloadedIn(directory), "new");
+        write(directory.resolve("downloaded"), "new");
     }
 
     @AfterEach
@@ -53,9 +55,8 @@ class InstallationTest {
         storage.close();
     }
 
-    private Installation installation() {
-        return new Installation(
-                storage, directory, NodeLog.of(NodeId.of("n1"), new GroupId(new UUID(1, 2)), System::nanoTime));
+    private Installation installation() throws IOException {
+        return Installation.open(storage, NodeLog.of(NodeId.of("n1"), new GroupId(new UUID(1, 2)), System::nanoTime));
     }
 
     private static void write(Path in, String text) throws IOException {
@@ -127,7 +128,7 @@ class InstallationTest {
     void theNextSnapshotDoesNotWaitUntilOldFilesAreDeleted() throws IOException {
         Installation installation = installation();
         for (String text : new String[] {"new", "newer", "newest"}) {
-            write(Installation.downloadedIn(directory), text);
+            write(directory.resolve("downloaded"), text);
             installation.begin(SNAPSHOT, MEMBERS);
             installation.exchange();
             installation.loaded();

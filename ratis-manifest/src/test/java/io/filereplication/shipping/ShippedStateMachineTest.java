@@ -31,6 +31,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -39,6 +41,7 @@ import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
+import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -50,12 +53,15 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.server.storage.RaftStorageDirectory;
 import org.apache.ratis.server.storage.RaftStorageImpl;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.StateMachineStorage;
+import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.SizeInBytes;
@@ -102,6 +108,14 @@ class ShippedStateMachineTest {
     private final Map<String, String> histories = new HashMap<>();
 
     private final List<SnapshotId> leases = new ArrayList<>();
+    /** The directories that the state machine declares, or null. */
+    private @Nullable Path snapshotDir;
+
+    private @Nullable Path tmpDir;
+    /** False: the state machine has a database of its own, and loads a snapshot only when it is told to. */
+    private boolean loadsAtStart = true;
+
+    private Path storeDirectory;
     private RaftStorage storage;
     private Counter own;
     private SnapshotStore store;
@@ -143,6 +157,7 @@ class ShippedStateMachineTest {
         } catch (StorageException e) {
             throw new IOException(e);
         }
+        storeDirectory = directory;
         SnapshotStore offering = store;
         LeaderCheck leader = new LeaderCheck(new FakeHistories(), scheduler);
         download = new SnapshotDownload(
@@ -219,8 +234,20 @@ class ShippedStateMachineTest {
     }
 
     /** An ordinary state machine, whose snapshots are files with Ratis's names. */
-    private static final class Counter extends BaseStateMachine {
-        private final SimpleStateMachineStorage files = new SimpleStateMachineStorage();
+    private final class Counter extends BaseStateMachine {
+        private final SimpleStateMachineStorage files = new SimpleStateMachineStorage() {
+            @Override
+            public @Nullable File getSnapshotDir() {
+                return snapshotDir == null ? null : snapshotDir.toFile();
+            }
+
+            @Override
+            public @Nullable File getTmpDir() {
+                return tmpDir == null ? null : tmpDir.toFile();
+            }
+        };
+        private boolean searchesAgain = true;
+        private CompletableFuture<Message> reply = CompletableFuture.completedFuture(Message.EMPTY);
         private int snapshots;
         private boolean loads = true;
         private long lastEntry = -1;
@@ -230,8 +257,20 @@ class ShippedStateMachineTest {
         @Override
         public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
             super.initialize(server, group, storage);
-            files.init(storage);
-            reinitialize();
+            if (snapshotDir == null) {
+                files.init(storage);
+            } else {
+                File declared = Files.createDirectories(snapshotDir).toFile();
+                files.init(fake(RaftStorage.class, getStorageDir -> fake(RaftStorageDirectory.class, any -> declared)));
+            }
+            if (loadsAtStart) {
+                reinitialize();
+            }
+        }
+
+        @Override
+        public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
+            return reply;
         }
 
         @Override
@@ -239,7 +278,7 @@ class ShippedStateMachineTest {
             if (!loads) {
                 return;
             }
-            SingleFileSnapshotInfo latest = files.loadLatestSnapshot();
+            SingleFileSnapshotInfo latest = searchesAgain ? files.loadLatestSnapshot() : files.getLatestSnapshot();
             if (latest != null) {
                 setLastAppliedTermIndex(latest.getTermIndex());
             }
@@ -616,11 +655,28 @@ class ShippedStateMachineTest {
         assertThat(own.snapshots - requests).isEqualTo(2);
     }
 
+    /** Has the names of Ratis's class and method. */
+    private static final class StateMachineUpdater {
+        static boolean shouldTakeSnapshot(ShippedStateMachine machine, long known) {
+            return machine.getLastAppliedTermIndex().getIndex() - known >= ENTRIES_PER_SNAPSHOT;
+        }
+    }
+
+    @Test
+    void ratisHasTheMethodThatGetsTheOlderIndex() throws Exception {
+        assertThat(Class.forName("org.apache.ratis.server.impl." + LogRetention.DECIDING_CLASS)
+                        .getDeclaredMethod(LogRetention.DECIDING_METHOD))
+                .isNotNull();
+    }
+
     /** Applies entries like Ratis, and returns the snapshot that Ratis knows. Fails if Ratis asks more often than a snapshot is due. */
     private long entries(long from, long to, long known) throws IOException {
         for (long i = from; i < to; i++) {
             own.applied(i);
-            if (machine.getLastAppliedTermIndex().getIndex() - known >= ENTRIES_PER_SNAPSHOT) {
+            assertThat(machine.getLastAppliedTermIndex().getIndex())
+                    .as("for the application")
+                    .isEqualTo(i);
+            if (StateMachineUpdater.shouldTakeSnapshot(machine, known)) {
                 int before = own.snapshots;
                 long next = machine.takeSnapshot();
                 assertThat(next > known || own.snapshots > before)
@@ -765,6 +821,149 @@ class ShippedStateMachineTest {
         Files.move(downloaded.resolve("snapshot.1_20"), downloaded.resolve("snapshot.2_20"));
 
         assertThatThrownBy(machine::reinitialize).hasMessageContaining("did not load snapshot 1_20");
+    }
+
+    @Test
+    void aSnapshotThatIsOnlyNamedIsNotCountedAsInstalled() throws Exception {
+        own.applied(5);
+        own.loads = false;
+
+        assertThatThrownBy(() -> install(20)).hasMessageContaining("getLastAppliedTermIndex() returns (t:1, i:5)");
+        assertThat(own.getLatestSnapshot().getIndex()).isEqualTo(20);
+        assertThat(machine.installations()).isZero();
+    }
+
+    @Test
+    void anInterruptedInstallationReloadsAStateMachineThatLoadsNothingAtItsStart() throws Exception {
+        beginToInstall(20);
+        loadsAtStart = false;
+
+        restart();
+
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+        assertThat(machine.getLifeCycleState()).isEqualTo(own.getLifeCycleState());
+    }
+
+    private void restart() throws IOException {
+        close();
+        open(RaftStorage.StartupOption.RECOVER);
+    }
+
+    @Test
+    void aStateMachineMayIgnorePauseAndReloadTheCachedSnapshot() throws Exception {
+        own.applied(5);
+        machine.takeSnapshot();
+        own.searchesAgain = false;
+        beginToInstall(20);
+
+        machine.pause();
+        assertThat(machine.getLifeCycleState()).isEqualTo(LifeCycle.State.PAUSED);
+        machine.reinitialize();
+
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+        assertThat(machine.getLifeCycleState()).isEqualTo(LifeCycle.State.NEW);
+    }
+
+    @Test
+    void aStateMachineThatIgnoresPauseFinishesItsTransactionsBeforeTheFilesChange() throws Exception {
+        own.reply = new CompletableFuture<>();
+        assertThat(machine.applyTransaction(null)).isSameAs(own.reply);
+        beginToInstall(20);
+        machine.pause();
+        FutureTask<Void> reload = new FutureTask<>(() -> {
+            machine.reinitialize();
+            return null;
+        });
+        Thread updater = new Thread(reload);
+
+        updater.start();
+        while (updater.isAlive() && updater.getState() != Thread.State.TIMED_WAITING) {
+            Thread.onSpinWait();
+        }
+        assertThat(root.resolve("raft/sm")).isEmptyDirectory();
+        own.reply.completeExceptionally(new IOException("rejected"));
+
+        reload.get(1, TimeUnit.MINUTES);
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+    }
+
+    @Test
+    void filesThatBelongToNoSnapshotAreSaved() throws Exception {
+        own.applied(5);
+        machine.takeSnapshot();
+        Files.writeString(root.resolve("raft/sm/identity"), "n1");
+
+        install(20);
+        scheduler.runAll();
+
+        Path saved = root.resolve("raft/.filereplication/other-files");
+        assertThat(saved.toFile().list()).containsExactly("identity");
+        assertThat(saved.resolve("identity")).hasContent("n1");
+    }
+
+    @Test
+    void aSnapshotIsOfferedAgainAfterTheStateMachineHasTakenItsFilesOver() throws Exception {
+        install(20);
+        scheduler.advance(Duration.ofSeconds(2));
+        Path file = root.resolve("raft/sm/snapshot.1_20");
+        Path live = Files.move(file, root.resolve("live"));
+        Files.copy(live, file);
+        Files.writeString(live, " and on", StandardOpenOption.APPEND);
+        scheduler.advance(Duration.ofSeconds(31));
+
+        store.offered(OTHER, null);
+        scheduler.advance(Duration.ofSeconds(3));
+
+        assertThat(offered()).containsExactly(20L);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void snapshotsAreOfferedFromAndInstalledIntoTheDeclaredDirectory(boolean declaresTmpDir) throws Exception {
+        snapshotDir = root.resolve("data/snapshots");
+        tmpDir = declaresTmpDir ? root.resolve("data/tmp") : null;
+        restart();
+        assertThat(storeDirectory).startsWith(declaresTmpDir ? tmpDir : root.resolve("raft"));
+        own.applied(5);
+        machine.takeSnapshot();
+        scheduler.runAll();
+        assertThat(offered()).containsExactly(5L);
+
+        install(20);
+        assertThat(snapshotDir.toFile().list()).containsExactly("snapshot.1_20");
+
+        beginToInstall(40);
+        restart();
+        assertThat(snapshotDir.toFile().list()).containsExactly("snapshot.1_40");
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 40));
+        assertThat(root.resolve("raft/sm")).isEmptyDirectory();
+    }
+
+    @Test
+    void aStoreOutsideTheRaftDirectoryEndsWithItsGroup() throws Exception {
+        offer(10);
+        snapshotDir = root.resolve("data/snapshots");
+        tmpDir = root.resolve("data/tmp");
+        restart();
+        assertThat(root.resolve("raft/.filereplication/files")).doesNotExist();
+        offer(20);
+        restart();
+        assertThat(offered()).containsExactly(20L);
+        close();
+
+        open(RaftStorage.StartupOption.FORMAT);
+        assertThat(offered()).isEmpty();
+
+        machine.close();
+        machine.event().notifyGroupRemove();
+        assertThat(tmpDir).isEmptyDirectory();
+    }
+
+    @Test
+    void aSnapshotDirectoryThatContainsTheLogIsRejected() {
+        snapshotDir = root;
+
+        assertThatThrownBy(this::restart).hasMessageContainingAll("getSnapshotDir()", "contains the Raft directory");
     }
 
     @Test

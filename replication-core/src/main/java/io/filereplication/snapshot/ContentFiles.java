@@ -392,8 +392,8 @@ final class ContentFiles {
         }
     }
 
-    /** Copies a file on a file system without hard links. */
-    private void copy(String name, String other, FileStamp expected) throws StorageException {
+    /** Copies a file that must not change meanwhile. The bytes are durable on return. */
+    void copy(String name, String other, FileStamp expected) throws StorageException {
         try (Disk.Reader in = disk.read(name);
                 SpaceReservations.Reservation space = reservations.reserve(expected.sizeBytes());
                 Disk.Writer out = writeback.write(other)) {

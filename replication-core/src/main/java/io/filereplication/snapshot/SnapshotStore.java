@@ -78,6 +78,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     private static final String LISTS = Names.OWN + "/lists";
     private static final String HISTORY = Names.OWN + "/history";
+
+    /** The files and directories of a store, relative to its directory. */
+    public static final List<String> NAMES =
+            List.of(LISTS, ContentFiles.DIRECTORY, Names.PARTIAL, Names.DIGESTS, HISTORY);
+
     private static final Pattern LIST_NAME = Pattern.compile("[0-9]{1,19}_[0-9]{1,19}-([0-9a-f]{64})");
 
     /** A member that does not repeat its request for this long no longer needs anything. */
@@ -151,7 +156,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /**
      * Opens the store in {@code directory/.filereplication}. Only one at a time can be open.
      *
-     * @param directory the Raft directory of the group, which has the state machine's files
+     * @param directory on the file system of the state machine's files, which are copied otherwise
      * @param scheduler hashes and deletes files, and syncs large files while they arrive
      */
     public static SnapshotStore open(Path directory, Scheduler scheduler, InstantSource clock, NodeLog log)
@@ -355,13 +360,16 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /**
      * Offers a snapshot of this node's state machine. Links all files first, so that the state machine may delete its own, then
      * hashes those that are new. Does nothing if the snapshot is offered already, or if two newer ones are. The newest two snapshots are
-     * offered, and those that a member has a lease on.
+     * offered, and those that a member has a lease on. A snapshot that {@link #isDamaged} is repaired if the files have its contents.
      *
      * @throws StorageException if a file has vanished meanwhile, or cannot be linked and read; then nothing changes
      */
     public void add(SnapshotId id, List<OwnFile> own) throws StorageException, InterruptedException {
+        boolean isRepair;
         synchronized (this) {
-            if (snapshots.containsKey(id) || snapshots.headMap(id).size() >= OFFERED) {
+            isRepair = isDamaged(id);
+            if ((snapshots.containsKey(id) && !isRepair)
+                    || snapshots.headMap(id).size() >= OFFERED) {
                 return;
             }
         }
@@ -386,7 +394,12 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                         content.stamp().sizeBytes(),
                         own.get(i).md5()));
             }
-            offer(SnapshotList.of(id, listed));
+            if (!isRepair) {
+                offer(SnapshotList.of(id, listed));
+            } else if (isDamaged(id)) {
+                // A new list would offer a later state under the old index.
+                throw new StorageException(StorageException.Kind.CHANGED, "the state machine has changed its files");
+            }
             checkedMd5s = md5s;
         } catch (StorageException e) {
             throw new StorageException(e.kind(), "Snapshot " + id + " is not offered to members: " + e.getMessage(), e);
@@ -395,6 +408,12 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             files.release(pin);
             collect(OFFERED);
         }
+    }
+
+    /** Returns true if this snapshot is here, but is not offered because one of its files was changed. From memory. */
+    public synchronized boolean isDamaged(SnapshotId id) {
+        Snapshot snapshot = snapshots.get(id);
+        return snapshot != null && files.hasLost(snapshot.pin());
     }
 
     /** A damaged file must not spread: a state machine that checks the digest could not load the snapshot on any other member. */
@@ -588,7 +607,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * Adds a snapshot whose files are all here, and creates {@code target} with them, under their names. Durable on return. Replaces an
+     * Adds a snapshot whose files are all here, and creates {@code target} with them, under their names. Durable on return. Equal
+     * files are copies, because a state machine may move them out and write into one. Replaces an
      * existing {@code target}. After a failure or a crash, {@code target} may have a part of the files.
      *
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if a file is not here any more
@@ -626,6 +646,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         for (String directory : directories) {
             disk.makeDirectory(directory);
         }
+        Set<Sha256> linked = new HashSet<>();
         for (SnapshotFile file : all) {
             Content content = files.get(file.sha256(), file.sizeBytes());
             if (content == null) {
@@ -633,7 +654,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                         StorageException.Kind.CHANGED, "The file " + file.sha256() + " is not here any more");
             }
             String name = top + "/" + file.name();
-            files.show(content, name);
+            if (linked.add(file.sha256())) {
+                files.show(content, name);
+            } else {
+                files.copy(content.name(), name, content.stamp());
+            }
             boolean isTaken = names.contains(file.name() + ".md5") || directories.contains(name + ".md5");
             if (file.md5() != null && !isTaken) {
                 String last = name.substring(name.lastIndexOf('/') + 1);

@@ -275,6 +275,30 @@ final class SnapshotStoreTest {
         assertThat(isServed(bytes("after!"))).isTrue();
     }
 
+    @Test
+    void equalFilesOfAReceivedSnapshotAreIndependent() throws Exception {
+        byte[] content = bytes("equal");
+        begin(id(5), files(content, content));
+        receive(content);
+        store.complete(id(5), files(content, content), target());
+
+        changeInPlace("new/d/f0", bytes("other"));
+
+        assertThat(disk.bytes("new/d/f1")).isEqualTo(content);
+    }
+
+    @Test
+    void aDamagedSnapshotIsNotRepairedWithOtherContent() throws Exception {
+        OwnFile file = own("f", bytes("before"));
+        store.add(id(1), List.of(file));
+        changeInPlace("sm/f", bytes("after!"));
+        assertThat(isServed(bytes("before"))).isFalse();
+        assertThat(store.isDamaged(id(1))).isTrue();
+
+        assertThatThrownBy(() -> store.add(id(1), List.of(file))).hasMessageContaining("has changed its files");
+        assertThat(offered()).isEmpty();
+    }
+
     private void changeInPlace(String name, byte[] content) throws StorageException {
         try (Disk.Writer out = disk.write(name)) {
             out.write(ByteBuffer.wrap(content), 0);

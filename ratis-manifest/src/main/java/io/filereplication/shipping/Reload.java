@@ -1,0 +1,145 @@
+package io.filereplication.shipping;
+
+import io.filereplication.SnapshotId;
+import java.io.File;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
+import org.apache.ratis.util.LifeCycle;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Makes the application's state machine load an installed snapshot, and checks that it has. Supplies two steps that Ratis 3.3.0 demands
+ * and its own examples lack: the state {@code PAUSED}, and a new search for the snapshot that {@link SimpleStateMachineStorage} caches.
+ *
+ * <p>Thread-safe.
+ */
+final class Reload {
+    /** Maximum wait for the transactions that a state machine without {@code pause()} still applies. */
+    private static final Duration APPLY_TIMEOUT = Duration.ofMinutes(5);
+
+    private final StateMachine own;
+    private final RaftGroupId group;
+    private final Set<CompletableFuture<?>> applying = ConcurrentHashMap.newKeySet();
+    private volatile boolean isPaused;
+
+    Reload(StateMachine own, RaftGroupId group) {
+        this.own = own;
+        this.group = group;
+    }
+
+    /** Remembers a transaction until it is applied. */
+    @SuppressWarnings("CollectionUndefinedEquality") // Futures are compared by identity.
+    void track(@Nullable CompletableFuture<?> transaction) {
+        if (transaction != null && !transaction.isDone()) {
+            applying.add(transaction);
+            var unused = transaction.whenComplete((reply, failure) -> applying.remove(transaction));
+        }
+    }
+
+    void pause() {
+        own.pause();
+        isPaused = true;
+    }
+
+    /** The state as Ratis must see it: Ratis closes the group unless it finds {@code PAUSED} before a reload. */
+    LifeCycle.State state() {
+        return ignoresPause() ? LifeCycle.State.PAUSED : own.getLifeCycleState();
+    }
+
+    private boolean ignoresPause() {
+        if (!isPaused) {
+            return false;
+        }
+        LifeCycle.State state = own.getLifeCycleState();
+        return state == LifeCycle.State.NEW || state == LifeCycle.State.STARTING || state == LifeCycle.State.RUNNING;
+    }
+
+    /** Waits for the transactions of a state machine that has not paused. They would change the state after the snapshot is loaded. */
+    void awaitTransactions() throws IOException {
+        if (!ignoresPause()) {
+            return;
+        }
+        try {
+            CompletableFuture.allOf(applying.toArray(CompletableFuture<?>[]::new))
+                    .handle((all, failure) -> true)
+                    .get(APPLY_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new InterruptedIOException("The wait for the transactions of " + group + " was interrupted");
+        } catch (ExecutionException | TimeoutException e) {
+            throw new IOException(
+                    "The state machine of " + group + " still applies " + applying.size() + " transactions after "
+                            + APPLY_TIMEOUT.toMinutes() + " minutes: end them in pause(), and go to PAUSED",
+                    e);
+        }
+    }
+
+    /** Reloads the state machine without a new snapshot. */
+    void resume() throws IOException {
+        own.reinitialize();
+        isPaused = false;
+    }
+
+    /** Loads the snapshot that the installation has just given to the paused state machine. */
+    void load(SnapshotId snapshot, Installation installation) throws IOException {
+        // Without a file of its kind, loadLatestSnapshot() throws a NullPointerException.
+        if (own.getStateMachineStorage() instanceof SimpleStateMachineStorage cache
+                && hasSingleFileSnapshot(installation.directories().files())) {
+            var unused = cache.loadLatestSnapshot();
+        }
+        resume();
+        String problem = problem(snapshot);
+        if (problem != null) {
+            // The leader counts the snapshot as installed here, so an older state must not go on.
+            throw new IOException("The state machine of group " + group + " did not load snapshot " + snapshot
+                    + " from " + installation.directories().files() + ": " + problem
+                    + ". The node stops, because the group counts on this snapshot. The old files are in "
+                    + installation.replaced());
+        }
+    }
+
+    /** Like {@link #load} after a start, at which most state machines have loaded their newest snapshot already. */
+    void loadUnlessLoaded(SnapshotId snapshot, Installation installation) throws IOException {
+        if (problem(snapshot) != null) {
+            pause();
+            load(snapshot, installation);
+        }
+    }
+
+    private static boolean hasSingleFileSnapshot(Path directory) {
+        File[] found = directory
+                .toFile()
+                .listFiles((in, name) ->
+                        SimpleStateMachineStorage.SNAPSHOT_REGEX.matcher(name).matches());
+        return found != null && found.length > 0;
+    }
+
+    /** Returns null if the state machine has loaded this snapshot. */
+    private @Nullable String problem(SnapshotId snapshot) {
+        SnapshotInfo info = own.getLatestSnapshot();
+        TermIndex newest = info == null ? null : info.getTermIndex();
+        // A state machine may write a newer snapshot while it loads this one.
+        if (newest == null
+                || newest.getIndex() < snapshot.index()
+                || (newest.getIndex() == snapshot.index() && newest.getTerm() != snapshot.term())) {
+            return "getLatestSnapshot() returns " + newest;
+        }
+        return Indexes.applied(own) >= snapshot.index()
+                ? null
+                : "getLastAppliedTermIndex() returns " + own.getLastAppliedTermIndex()
+                        + ", but reinitialize() must load the files and call setLastAppliedTermIndex";
+    }
+}
