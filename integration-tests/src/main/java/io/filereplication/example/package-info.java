@@ -2,7 +2,7 @@
  * Two example applications. The first has its own state machine in one Raft group and file replication in another group. The second holds
  * the manifest inside its own state machine.
  *
- * <p>They use only the public API. docs/embedding.md explains them.
+ * <p>They use only the public API. docs/embedding.md explains them. docs/snapshots.md explains the two key-value stores.
  */
 @NullMarked
 package io.filereplication.example;

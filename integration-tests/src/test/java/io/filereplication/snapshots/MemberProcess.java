@@ -95,12 +95,13 @@ public final class MemberProcess {
             peers.add(parse(peer));
         }
         SnapshotMember member = new SnapshotMember(parse(args[5]), Path.of(args[0]), SnapshotCluster.properties());
+        member.store = SnapshotCluster.DEFAULT_STORE;
         member.limitDownloads(OptionalLong.of(Long.parseLong(args[3])));
         member.controls.steps = step -> {
-            boolean isNew = !step.equals("apply") || member.numbers(group).installed() > 0;
+            boolean isNew = !step.equals("apply") || member.installed(group) > 0;
             if (step.equals(last) && isNew) {
                 Runtime.getRuntime().halt(REACHED);
-            } else if (member.numbers(group).state().last() > Long.parseLong(args[2])) {
+            } else if (member.state(group).last() > Long.parseLong(args[2])) {
                 Runtime.getRuntime().halt(CAUGHT_UP);
             }
         };

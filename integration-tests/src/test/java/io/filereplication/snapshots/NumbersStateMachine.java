@@ -44,6 +44,17 @@ final class NumbersStateMachine extends BaseStateMachine {
 
         /** Hears where the state machine is: {@code pause}, {@code reinitialize}, {@code reinitialized}, {@code apply}. */
         volatile Steps steps = step -> {};
+
+        void beforeApply() {
+            try {
+                steps.reached("apply");
+                Thread.sleep(applyMillis);
+            } catch (IOException e) {
+                throw new IllegalStateException(e);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+        }
     }
 
     interface Steps {
@@ -184,14 +195,7 @@ final class NumbersStateMachine extends BaseStateMachine {
     public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
         LogEntryProto entry = transaction.getLogEntry();
         String change = entry.getStateMachineLogEntry().getLogData().toStringUtf8();
-        try {
-            controls.steps.reached("apply");
-            Thread.sleep(controls.applyMillis);
-        } catch (IOException e) {
-            throw new IllegalStateException(e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
+        controls.beforeApply();
         state = state.after(Long.parseLong(change.substring(change.indexOf('=') + 1)));
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
         return CompletableFuture.completedFuture(Message.EMPTY);

@@ -22,7 +22,7 @@ class RocksStateMachineIT {
     Path directory;
 
     private static void withoutPlugin(SnapshotMember member) {
-        member.onRocks = true;
+        member.store = SnapshotMember.Store.ROCKS;
         member.ships = false;
     }
 

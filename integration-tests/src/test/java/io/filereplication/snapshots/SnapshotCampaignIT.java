@@ -2,15 +2,17 @@ package io.filereplication.snapshots;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.snapshots.SnapshotMember.Store;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Members go away until they need a snapshot, are killed while they install it, and the leader changes meanwhile. After each round, all members have
@@ -31,11 +33,12 @@ class SnapshotCampaignIT {
     private final Random random = new Random(SEED);
     private SnapshotMember lastAway;
 
-    @Test
+    @ParameterizedTest
+    @MethodSource(SnapshotCluster.BOTH_WAYS)
     @Timeout(value = 4, unit = TimeUnit.HOURS)
-    void nothingIsLostAndNobodyIsStuck() throws Exception {
+    void nothingIsLostAndNobodyIsStuck(Store store) throws Exception {
         System.out.println("Repeat these " + ROUNDS + " rounds with -Dsnapshots.seed=" + SEED);
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writer().write(20);
             for (int round = 1; round <= ROUNDS; round++) {
                 long begun = System.nanoTime();

@@ -3,6 +3,7 @@ package io.filereplication.snapshots;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.StorageException;
+import io.filereplication.snapshots.SnapshotMember.Store;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -44,14 +45,32 @@ final class SnapshotCluster implements AutoCloseable {
     /** With this limit, a download of {@link #SLOW_BYTES} takes several seconds. */
     static final OptionalLong SLOWLY = OptionalLong.of(600_000);
 
+    /** {@code -Dsnapshots.store=SQLITE} runs the tests on that state machine. */
+    static final Store DEFAULT_STORE = Store.valueOf(System.getProperty("snapshots.store", "NUMBERS"));
+
     final RaftProperties properties = properties();
+    private final Store store;
     private final Path directory;
     private final List<SnapshotMember> members = new ArrayList<>();
     private final Map<RaftGroupId, NumberWriter> writers = new LinkedHashMap<>();
     private RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId());
 
     SnapshotCluster(Path directory) {
+        this(directory, DEFAULT_STORE);
+    }
+
+    SnapshotCluster(Path directory, Store store) {
         this.directory = directory;
+        this.store = store;
+    }
+
+    /** The source of a parameterized test that both ways to ship snapshots must pass. */
+    static final String BOTH_WAYS = "io.filereplication.snapshots.SnapshotCluster#bothWays";
+
+    static List<Store> bothWays() {
+        return System.getProperty("snapshots.store") == null
+                ? List.of(Store.NUMBERS, Store.SQLITE)
+                : List.of(DEFAULT_STORE);
     }
 
     /** The settings of each member, except its addresses and its directory. */
@@ -113,6 +132,7 @@ final class SnapshotCluster implements AutoCloseable {
         RaftPeer peer = SnapshotMember.newPeer("n" + (members.size() + 1));
         SnapshotMember member =
                 new SnapshotMember(peer, directory.resolve(peer.getId().toString()), properties);
+        member.store = store;
         members.add(member);
         return member;
     }

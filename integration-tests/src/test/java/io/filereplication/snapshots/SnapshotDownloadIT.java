@@ -4,6 +4,7 @@ import static io.filereplication.snapshots.SnapshotCluster.SLOWLY;
 import static io.filereplication.snapshots.SnapshotCluster.SLOW_BYTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.snapshots.SnapshotMember.Store;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** Slow downloads of snapshots, during which the log is purged, the leader changes, or the sources restart. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
@@ -45,20 +47,21 @@ class SnapshotDownloadIT {
     }
 
     /** Without a lease on the log, each snapshot is too old when it is complete. */
-    @Test
-    void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile() throws Exception {
+    @ParameterizedTest
+    @MethodSource(SnapshotCluster.BOTH_WAYS)
+    void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile(Store store) throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+                new SnapshotCluster(directory, store).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.limitDownloads(SLOWLY);
             cluster.writer().beginWriting(10);
             away.start(cluster.group());
-            cluster.await("installed", () -> away.numbers(cluster.id()).installed() > 0);
+            cluster.await("installed", () -> away.installed(cluster.id()) > 0);
             away.limitDownloads(OptionalLong.empty());
             cluster.writer().endWriting();
             cluster.assertNothingLost();
-            assertThat(away.numbers(cluster.id()).installed()).isEqualTo(1);
+            assertThat(away.installed(cluster.id())).isEqualTo(1);
             // The lease ends: the log is purged again.
             cluster.writeUntilPurged(cluster.leader().logEnd(cluster.id()), cluster.leader());
         }

@@ -2,6 +2,7 @@ package io.filereplication.snapshots;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.snapshots.SnapshotMember.Store;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Logs beside a snapshot with which Ratis or a library on top of it was seen to get stuck or to lose writes. */
@@ -124,7 +126,7 @@ class SnapshotLogIT {
             cluster.writeUntilPurged(end + SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
             away.controls.applyMillis = 20;
             away.start(cluster.group());
-            cluster.await("installed", () -> away.numbers(cluster.id()).installed() > 0);
+            cluster.await("installed", () -> away.installed(cluster.id()) > 0);
             away.controls.applyMillis = 0;
             cluster.assertNothingLost();
         }
@@ -136,7 +138,7 @@ class SnapshotLogIT {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
-            cluster.await("installed", () -> away.numbers(cluster.id()).installed() > 0);
+            cluster.await("installed", () -> away.installed(cluster.id()) > 0);
             cluster.transferLeadership(away);
             cluster.assertNothingLost();
             cluster.writer().write(5);
@@ -148,9 +150,10 @@ class SnapshotLogIT {
      * Ratis 3.3.0 itself fails here. An old leader has entries that were never committed. The snapshot that it installs ends inside them, so
      * it keeps those before, and later sends them to a member that was away.
      */
-    @Test
-    void entriesThatWereNeverCommittedStayLost() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).withLargeLogFiles();
+    @ParameterizedTest
+    @MethodSource(SnapshotCluster.BOTH_WAYS)
+    void entriesThatWereNeverCommittedStayLost(Store store) throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).withLargeLogFiles();
                 CutOff network = new CutOff()) {
             cluster.start(5);
             cluster.writer().write(5);

@@ -39,6 +39,14 @@ final class SnapshotMember implements AutoCloseable {
     private static final Pattern PARTIAL = Pattern.compile(".*/partial/[0-9a-f]{64}");
     private static final Duration CLOSE = Duration.ofSeconds(30);
 
+    /** The state machines of the tests. The examples have a value for each number. */
+    enum Store {
+        NUMBERS,
+        ROCKS,
+        /** Writes its checkpoints on demand, and is not wrapped. */
+        SQLITE
+    }
+
     final NumbersStateMachine.Controls controls = new NumbersStateMachine.Controls();
     private final RaftPeer peer;
     private final Path directory;
@@ -46,8 +54,8 @@ final class SnapshotMember implements AutoCloseable {
     private final Map<RaftGroupId, StateMachine> stateMachines = new ConcurrentHashMap<>();
     private RaftServer server;
     private FileReplicationPlugin plugin;
-    /** Has the example's store instead of numbers. */
-    boolean onRocks;
+
+    Store store = Store.NUMBERS;
     /** Uses the plugin instead of Ratis's own transfer. */
     boolean ships = !Boolean.getBoolean("snapshots.stock");
 
@@ -111,6 +119,9 @@ final class SnapshotMember implements AutoCloseable {
         NettyConfigKeys.DataStream.setHost(own, "127.0.0.1");
         NettyConfigKeys.DataStream.setPort(
                 own, NetUtils.createSocketAddr(peer.getDataStreamAddress()).getPort());
+        if (store == Store.SQLITE) {
+            RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(own, false);
+        }
         Parameters used = parameters.get();
         stateMachines.clear();
         StateMachine.Registry registry = this::newStateMachine;
@@ -124,7 +135,7 @@ final class SnapshotMember implements AutoCloseable {
                     .shipSnapshots()
                     .build();
             plugin.limitIncoming(incoming, OptionalLong.empty());
-            registry = plugin.registry(this::newStateMachine);
+            registry = store == Store.SQLITE ? registry : plugin.registry(registry);
         }
         server = RaftServer.newBuilder()
                 .setServerId(peer.getId())
@@ -152,7 +163,11 @@ final class SnapshotMember implements AutoCloseable {
     }
 
     private StateMachine newStateMachine(RaftGroupId group) {
-        StateMachine made = onRocks ? new RocksStateMachine() : new NumbersStateMachine(controls);
+        StateMachine made = switch (store) {
+            case NUMBERS -> new NumbersStateMachine(controls);
+            case ROCKS -> new RocksStateMachine();
+            case SQLITE -> new ControlledSqlite(plugin, Path.of(directory + "-sqlite", group.toString()), controls);
+        };
         stateMachines.put(group, made);
         return made;
     }
@@ -164,6 +179,13 @@ final class SnapshotMember implements AutoCloseable {
 
     NumbersStateMachine numbers(RaftGroupId group) {
         return (NumbersStateMachine) stateMachine(group);
+    }
+
+    /** Number of snapshots that this process has installed. Not for RocksDB. */
+    int installed(RaftGroupId group) {
+        return stateMachine(group) instanceof ControlledSqlite sqlite
+                ? sqlite.installed()
+                : numbers(group).installed();
     }
 
     RaftServer.Division division(RaftGroupId group) {
@@ -195,6 +217,9 @@ final class SnapshotMember implements AutoCloseable {
     Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException, InterruptedException {
         List<String> command = MemberProcess.java();
         command.addAll(List.of(
+                "-Dsnapshots.store=" + store,
+                // A killed process cannot delete SQLite's native library.
+                "-Dorg.sqlite.tmpdir=" + directory.getParent(),
                 MemberProcess.class.getName(),
                 directory.toString(),
                 lastStep,
@@ -227,10 +252,13 @@ final class SnapshotMember implements AutoCloseable {
         }
     }
 
-    /** The content of the state machine. A store on RocksDB has no hash, but a value for each number. */
+    /** The content of the state machine. The examples have no hash. */
     NumbersStateMachine.State state(RaftGroupId group) {
-        if (!onRocks) {
+        if (store == Store.NUMBERS) {
             return numbers(group).state();
+        }
+        if (!value(group, "invented").isEmpty()) {
+            throw new AssertionError(peer.getId() + " has applied an entry that was never committed");
         }
         long last = 0;
         long gaps = 0;

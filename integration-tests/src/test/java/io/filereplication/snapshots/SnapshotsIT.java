@@ -3,6 +3,7 @@ package io.filereplication.snapshots;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cluster.TestCertificates;
+import io.filereplication.snapshots.SnapshotMember.Store;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -17,6 +18,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each kind of member gets a snapshot: followers, new voters and listeners, in several groups, over TLS, and during an upgrade. */
@@ -26,9 +29,9 @@ class SnapshotsIT {
     Path directory;
 
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void aFollowerThatWasAwayCatchesUp(boolean onRocks) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3, member -> member.onRocks = onRocks)) {
+    @EnumSource
+    void aFollowerThatWasAwayCatchesUp(Store store) throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -39,9 +42,10 @@ class SnapshotsIT {
         }
     }
 
-    @Test
-    void aNewMemberJoinsWhileWritesGoOn() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+    @ParameterizedTest
+    @MethodSource(SnapshotCluster.BOTH_WAYS)
+    void aNewMemberJoinsWhileWritesGoOn(Store store) throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
             SnapshotMember added = cluster.newMember();
             added.start(RaftGroup.valueOf(cluster.id()));
@@ -49,7 +53,7 @@ class SnapshotsIT {
             cluster.setMembers(cluster.members(), List.of());
             cluster.writer().endWriting();
             cluster.assertNothingLost();
-            assertThat(added.numbers(cluster.id()).installed()).isPositive();
+            assertThat(added.installed(cluster.id())).isPositive();
         }
     }
 
@@ -62,13 +66,14 @@ class SnapshotsIT {
             added.start(RaftGroup.valueOf(cluster.id()));
             cluster.setMembers(cluster.members(), List.of());
             cluster.assertNothingLost();
-            assertThat(added.numbers(cluster.id()).installed()).isZero();
+            assertThat(added.installed(cluster.id())).isZero();
         }
     }
 
-    @Test
-    void readersSeeTheOldStateUntilTheNewOneIsComplete() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3, member -> member.onRocks = true)) {
+    @ParameterizedTest
+    @EnumSource(names = {"ROCKS", "SQLITE"})
+    void readersSeeTheOldStateUntilTheNewOneIsComplete(Store store) throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -98,7 +103,7 @@ class SnapshotsIT {
             listener.start(RaftGroup.valueOf(cluster.id(), all));
             cluster.setMembers(voters, List.of(listener));
             cluster.assertNothingLost();
-            assertThat(listener.numbers(cluster.id()).installed()).isPositive();
+            assertThat(listener.installed(cluster.id())).isPositive();
             cluster.transferLeadership(cluster.followers().stream()
                     .filter(voters::contains)
                     .findFirst()
@@ -151,7 +156,7 @@ class SnapshotsIT {
             away.start(cluster.group());
             cluster.assertNothingLost();
             for (RaftGroupId group : groups) {
-                assertThat(away.numbers(group).installed()).isPositive();
+                assertThat(away.installed(group)).isPositive();
             }
         }
     }

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.Checkpoints;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
@@ -22,6 +23,7 @@ import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.RaftInterceptors;
 import io.filereplication.workaround.StaleMatchIndexFix;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -37,6 +39,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
@@ -74,6 +77,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final SharedParts shared;
     private final Parameters parameters;
     private final @Nullable SnapshotShipping shipping;
+    private final OnDemandShipping onDemand;
     private final SetupCheck setup;
 
     private FileReplicationPlugin(
@@ -81,12 +85,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
             SharedParts shared,
             Parameters parameters,
             @Nullable SnapshotShipping shipping,
+            OnDemandShipping onDemand,
             SetupCheck setup) {
         this.setup = setup;
         this.groups = groups;
         this.shared = shared;
         this.parameters = parameters;
         this.shipping = shipping;
+        this.onDemand = onDemand;
     }
 
     /**
@@ -142,11 +148,45 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
+     * Lets the plugin transfer the state of a database that has no snapshot files until a member needs them, and that installs them
+     * itself. The state machine is not wrapped: give it to the server as it is, and call this method at the end of its
+     * {@code initialize}, when {@code getLatestSnapshot()} is right. {@link OnDemandSnapshots} lists the other calls.
+     *
+     * <p>Needs {@link Builder#shipSnapshots}. Blocks while it opens a directory below the group's Raft directory, and cleans up after an
+     * interrupted installation.
+     *
+     * @param server the first argument of {@code initialize}; {@code group} and {@code storage} are the others
+     * @throws IllegalStateException without {@code shipSnapshots()}, if the plugin has wrapped the state machine, or if the group's
+     *     snapshots are open already
+     * @throws IOException if the directory cannot be opened
+     */
+    public OnDemandSnapshots openSnapshots(
+            RaftServer server, RaftGroupId group, RaftStorage storage, StateMachine own, Checkpoints checkpoints)
+            throws IOException {
+        Objects.requireNonNull(own, "own");
+        Objects.requireNonNull(checkpoints, "checkpoints");
+        if (shipping == null || RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(server.getProperties())) {
+            throw new IllegalStateException(
+                    "Ratis transfers the snapshots of group " + group
+                            + " itself: call shipSnapshots() on the plugin's builder, and build the server with the same properties");
+        }
+        if (shipping.state(group) != null) {
+            throw new IllegalStateException("The plugin has wrapped the state machine of group " + group
+                    + ": give it to the server as it is, or set "
+                    + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY
+                    + " to false before the plugin is built");
+        }
+        groups.server().onInitialized(server);
+        return onDemand.open(server, group, storage, own, checkpoints, groups.find(group));
+    }
+
+    /**
      * The snapshot that this node fetches from other members at the moment, and how far it is. Empty if the group needs none, or without
      * {@link Builder#shipSnapshots}.
      */
     public Optional<SnapshotDownload.Progress> snapshotDownload(RaftGroupId group) {
         SnapshotShipping.State state = shipping == null ? null : shipping.state(group);
+        state = state == null ? onDemand.state(group) : state;
         return state == null ? Optional.empty() : state.download();
     }
 
@@ -444,6 +484,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             LocalServer server = new LocalServer();
             SnapshotShipping shipping =
                     shipsSnapshots ? new SnapshotShipping(shared, same, serving, server::onInitialized) : null;
+            OnDemandShipping onDemand = new OnDemandShipping(shared, serving);
             InstallSettingMismatch mismatch = new InstallSettingMismatch(
                     RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(ofServer),
                     server::get,
@@ -451,7 +492,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     System::nanoTime,
                     NodeLog.of(self, null, System::nanoTime));
             GroupTable opened = new GroupTable(
-                    new GroupParts.Host(shared, server, serving, new SnapshotReport(shipping, mismatch)));
+                    new GroupParts.Host(shared, server, serving, new SnapshotReport(shipping, onDemand, mismatch)));
             AddressBook addresses = new AddressBook(dataStreamAddresses);
             addresses.installIn(installedIn); // before a group creates its transport
             SetupCheck setup = new SetupCheck(
@@ -465,9 +506,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(opened, shipping, mismatch)));
+                                interceptors(opened, shipping, onDemand, mismatch)));
                 whole = true;
-                return new FileReplicationPlugin(opened, shared, installedIn, shipping, setup);
+                return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
             } finally {
                 if (!whole) {
                     opened.close();
@@ -477,7 +518,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         private static List<ServerInterceptor> interceptors(
-                GroupTable groups, @Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch) {
+                GroupTable groups,
+                @Nullable SnapshotShipping shipping,
+                OnDemandShipping onDemand,
+                InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             interceptors.add(new AppendEntriesFix(groups.server()::get));
             interceptors.add(new StaleMatchIndexFix(group -> {
@@ -485,9 +529,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));
             interceptors.add(new LeavingLeaderFix(groups.server()::get));
-            interceptors.add(new InstalledSnapshotFix(groups.server()::get));
+            interceptors.add(new InstalledSnapshotFix(groups.server()::get, onDemand::machine));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
+                interceptors.add(onDemand.gate());
             }
             interceptors.add(mismatch);
             interceptors.add(new HistoryGuard(groups::participation));

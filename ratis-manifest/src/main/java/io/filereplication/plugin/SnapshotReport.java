@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param shipping null if Ratis transfers the snapshots
  */
-record SnapshotReport(@Nullable SnapshotShipping shipping, InstallSettingMismatch mismatch)
+record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch)
         implements GroupStatus.Snapshots {
     @Override
     public Numbers numbers(RaftGroupId group) {
@@ -29,6 +29,7 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, InstallSettingMismatc
 
     private SnapshotShipping.State state(RaftGroupId group) {
         SnapshotShipping.State state = shipping == null ? null : shipping.state(group);
+        state = state == null ? onDemand.state(group) : state;
         return state == null ? SnapshotShipping.State.NOT_SHIPPED : state;
     }
 }

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
@@ -49,10 +50,18 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
     }
 
     private final Supplier<@Nullable RaftServer> server;
+    private final Function<RaftGroupId, @Nullable Downloading> unwrapped;
     private final Map<RaftGroupId, CompletableFuture<Long>> truncations = new ConcurrentHashMap<>();
 
-    /** {@code server} returns null until the server is known; until then, snapshots pass unchecked. */
-    public InstalledSnapshotFix(Supplier<@Nullable RaftServer> server) {
+    /**
+     * Creates the fix for all groups of a server.
+     *
+     * @param server returns null until the server is known; until then, snapshots pass unchecked
+     * @param unwrapped returns the download of a group whose state machine is not {@link Downloading} itself, or null
+     */
+    public InstalledSnapshotFix(
+            Supplier<@Nullable RaftServer> server, Function<RaftGroupId, @Nullable Downloading> unwrapped) {
+        this.unwrapped = unwrapped;
         this.server = server;
     }
 
@@ -109,14 +118,15 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
     }
 
     /** A notification does not name the snapshot. If the state machine has installed one by itself, it is the newest that it has. */
-    private static @Nullable TermIndex endOfSnapshot(
+    private @Nullable TermIndex endOfSnapshot(
             InstallSnapshotRequestProto request, RaftServer running, RaftGroupId group) {
         if (request.hasSnapshotChunk()) {
             return TermIndex.valueOf(request.getSnapshotChunk().getTermIndex());
         }
         try {
             StateMachine machine = running.getDivision(group).getStateMachine();
-            if (machine instanceof Downloading downloading) {
+            Downloading downloading = machine instanceof Downloading wrapper ? wrapper : unwrapped.apply(group);
+            if (downloading != null) {
                 return downloading.downloaded();
             }
             SnapshotInfo installed = machine.getLatestSnapshot();

@@ -154,12 +154,13 @@ final class Attempt {
         }
     }
 
-    /** Fetches the list, and starts workers for the files. {@code onEnd} runs once, when all of them have ended. */
-    void run(Runnable onEnd) {
+    /** Fetches the list, copies the files that this node has, and starts workers for the others. {@code onEnd} runs once, when all of them have ended. */
+    void run(LocalCopies copies, Runnable onEnd) {
         int count = 0;
         try {
             if (fetch(List.of(listOf(offer)))) {
                 files = store.begin(offer.id(), listOf(offer).entry());
+                copies.copy(files, this::isCancelled);
                 count = plan();
             } else {
                 isIncomplete = true;

@@ -44,6 +44,9 @@ final class OfferRequests {
 
     private final Map<NodeId, List<SnapshotOffer>> offers = new TreeMap<>();
     private final Map<NodeId, String> responses = new TreeMap<>();
+    /** Members that have responded, and of which no offer was rejected. */
+    private final Set<NodeId> usable = new HashSet<>();
+
     private int workers;
 
     /** {@code onResponse} runs after each response or failure, on a worker. */
@@ -100,14 +103,17 @@ final class OfferRequests {
             lease = needed;
         }
         List<SnapshotOffer> offered = List.of();
+        boolean isUsable = false;
         String response = "an unexpected failure";
         try {
             List<SnapshotOffer> all = peers.snapshots(member, lease);
             if (all.isEmpty()) {
                 response = "has no snapshot";
+                isUsable = true;
             } else {
                 OfferFilter.Result selected = filter.select(member, all);
                 offered = selected.accepted();
+                isUsable = selected.rejection() == null;
                 response = Objects.requireNonNullElse(
                         selected.rejection(), "has " + all.get(0).id());
             }
@@ -124,6 +130,11 @@ final class OfferRequests {
                 pending.remove(member);
                 offers.put(member, offered);
                 responses.put(member, response);
+                if (isUsable) {
+                    usable.add(member);
+                } else {
+                    usable.remove(member);
+                }
             }
         }
     }
@@ -132,6 +143,7 @@ final class OfferRequests {
     synchronized void clear() {
         offers.clear();
         responses.clear();
+        usable.clear();
     }
 
     /** Returns true if no response is pending. */
@@ -142,6 +154,14 @@ final class OfferRequests {
     /** The offers of each member that has responded or failed. */
     synchronized Map<NodeId, List<SnapshotOffer>> offers() {
         return new TreeMap<>(offers);
+    }
+
+    /** The members whose checkpoint would probably be accepted, in the order of all members. */
+    List<NodeId> usableMembers() {
+        List<NodeId> all = members.get();
+        synchronized (this) {
+            return all.stream().filter(usable::contains).toList();
+        }
     }
 
     /** The responses, for the log and the status. */

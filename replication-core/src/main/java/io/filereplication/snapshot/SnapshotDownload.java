@@ -34,6 +34,8 @@ import org.slf4j.LoggerFactory;
  *         └───────────── pause ───────────┴──────────────────┘
  * </pre>
  *
+ * <p>If snapshots exist only {@link #onDemand on demand} and no offer is useful, the download orders a checkpoint before it pauses.
+ *
  * <p>Each request renews a <i>lease</i>: for 30 s, the members delete neither the chosen snapshot nor their logs after it.
  *
  * <p>Thread-safe. Uses at most {@link #WORKERS} workers of its scheduler at a time.
@@ -68,6 +70,10 @@ public final class SnapshotDownload {
     private final SnapshotStore store;
     private final Fetcher fetcher;
     private final OfferRequests requests;
+    private final LocalCopies copies;
+    /** Null if the members write snapshots by themselves. */
+    private final @Nullable CheckpointOrders orders;
+
     private final Path target;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -129,7 +135,44 @@ public final class SnapshotDownload {
             Path target,
             Scheduler scheduler,
             NodeLog log) {
+        this(store, fetcher, peers, filter, members, null, List::of, target, scheduler, log);
+    }
+
+    /**
+     * Like the constructor, for members that serve a {@link CheckpointSource}. The first of {@code members} that is able to writes the
+     * checkpoint.
+     *
+     * @param localDirectories may have files of the snapshot, which are then copied instead of fetched. Called on a worker
+     */
+    public static SnapshotDownload onDemand(
+            SnapshotStore store,
+            Fetcher fetcher,
+            SnapshotPeers peers,
+            OfferFilter filter,
+            Supplier<List<NodeId>> members,
+            Supplier<List<Path>> localDirectories,
+            Path target,
+            Scheduler scheduler,
+            NodeLog log) {
+        CheckpointOrders orders = new CheckpointOrders(peers);
+        return new SnapshotDownload(
+                store, fetcher, peers, filter, members, orders, localDirectories, target, scheduler, log);
+    }
+
+    private SnapshotDownload(
+            SnapshotStore store,
+            Fetcher fetcher,
+            SnapshotPeers peers,
+            OfferFilter filter,
+            Supplier<List<NodeId>> members,
+            @Nullable CheckpointOrders orders,
+            Supplier<List<Path>> localDirectories,
+            Path target,
+            Scheduler scheduler,
+            NodeLog log) {
         this.store = store;
+        this.orders = orders;
+        this.copies = new LocalCopies(localDirectories, store);
         this.fetcher = fetcher;
         this.requests = new OfferRequests(
                 peers,
@@ -394,7 +437,7 @@ public final class SnapshotDownload {
             start(next);
         } else if (index < 0 || best != null) {
             begin(); // something else is needed by now
-        } else {
+        } else if (!awaitsCheckpoint(index)) {
             log.failure(
                     LOG,
                     "this node needs a snapshot that ends at log entry {} or later, but no member has offered one: {}",
@@ -404,10 +447,23 @@ public final class SnapshotDownload {
         }
     }
 
+    /** Orders a checkpoint if the members need an order. Returns true, and pauses, if one of them accepts it. */
+    private boolean awaitsCheckpoint(long leastIndex) {
+        NodeId writer = orders == null ? null : orders.send(leastIndex, requests.usableMembers());
+        if (writer == null) {
+            return false;
+        }
+        synchronized (this) {
+            failures = 0; // The pauses stay short.
+        }
+        pause(writer + " is writing a checkpoint");
+        return true;
+    }
+
     private void start(Attempt next) {
         requestOffers(next.offer().id());
         startTicking();
-        scheduler.executeSoon(() -> next.run(() -> end(next)));
+        scheduler.executeSoon(() -> next.run(copies, () -> end(next)));
     }
 
     /** The offers that would help, the newest first. Requires the lock. */

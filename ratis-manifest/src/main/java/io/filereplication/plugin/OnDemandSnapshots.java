@@ -1,0 +1,70 @@
+package io.filereplication.plugin;
+
+import io.filereplication.Checkpoints;
+import io.filereplication.shipping.OnDemandGroup;
+import java.io.Closeable;
+import java.io.IOException;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.util.function.CheckedSupplier;
+
+/**
+ * Transfers the {@link Checkpoints} of one state machine, which the plugin does not wrap. The state machine calls this object from four of
+ * its own methods:
+ *
+ * <pre>{@code
+ * initialize(server, group, storage)             snapshots = plugin.openSnapshots(server, group, storage, this, checkpoints);
+ * takeSnapshot()                                 return snapshots.takeSnapshot(this::flush);
+ * notifyInstallSnapshotFromLeader(role, first)   return snapshots.install(first);
+ * close()                                        snapshots.close();
+ * }</pre>
+ *
+ * <p>When this member needs a snapshot, the plugin holds the leader's notification back, orders a checkpoint from another member, and
+ * downloads it. {@link FileReplicationPlugin#snapshotDownload} has the progress.
+ *
+ * <p>Thread-safe.
+ */
+public final class OnDemandSnapshots implements Closeable {
+    private final OnDemandGroup group;
+    private final Closeable closer;
+
+    OnDemandSnapshots(OnDemandGroup group, Closeable closer) {
+        this.group = group;
+        this.closer = closer;
+    }
+
+    /**
+     * Takes the state machine's ordinary snapshot, and keeps the log entries that a downloading member will need. Call it only from
+     * {@code takeSnapshot()}. Waits for nothing but {@code snapshot}.
+     *
+     * @param snapshot makes the state durable and returns its index, or -1. Runs on the calling thread. It is skipped during an
+     *     installation, and if Ratis calls early because entries are being kept
+     * @return the result for Ratis: the index up to which it may purge its log, or -1
+     * @throws IOException if {@code snapshot} throws it
+     */
+    public long takeSnapshot(CheckedSupplier<Long, IOException> snapshot) throws IOException {
+        return group.takeSnapshot(Objects.requireNonNull(snapshot, "snapshot"));
+    }
+
+    /**
+     * Runs {@link Checkpoints#install} with the downloaded checkpoint, on a thread of the plugin. Call it only from
+     * {@code notifyInstallSnapshotFromLeader}, and return the result as it is. Blocks while two small files are written.
+     *
+     * @param first the first entry of the leader's log, as Ratis passes it
+     * @return the term and index of the installed checkpoint, or null if the leader's log is complete and none is needed. Fails with the
+     *     exception of {@link Checkpoints#install}
+     */
+    public CompletableFuture<TermIndex> install(TermIndex first) {
+        return group.install(Objects.requireNonNull(first, "first"));
+    }
+
+    /**
+     * Ends all transfers. Interrupts running methods of {@link Checkpoints}, and waits some seconds for them, so do not hold a lock that
+     * they need. A partial download stays for the next start. Idempotent.
+     */
+    @Override
+    public void close() throws IOException {
+        closer.close();
+    }
+}
