@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.Callable;
@@ -31,6 +32,7 @@ import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
@@ -114,8 +116,10 @@ class RatisExamplesIT {
         }
     }
 
-    /** A member that receives one byte per second, and prints a line when it fetches a snapshot. */
+    /** A member that receives so slowly that even a counter takes a second. Prints a line when it has chosen a snapshot. */
     public static final class SlowMember {
+        private static final long BYTES_PER_SECOND = 100;
+
         private SlowMember() {}
 
         public static void main(String[] args) throws Exception {
@@ -135,16 +139,21 @@ class RatisExamplesIT {
                         Path.of(args[1]),
                         peers.get(0),
                         RaftGroup.valueOf(id, peers),
-                        OptionalLong.of(1));
+                        OptionalLong.of(BYTES_PER_SECOND));
+                SnapshotInfo before = member.own().getLatestSnapshot();
+                // On an overloaded machine, the download may be over before this thread looks.
                 await(
                         "the download begins",
-                        () -> member.plugin()
-                                .snapshotDownload(id)
-                                .filter(download ->
-                                        download.snapshot() != null && download.receivedBytes() < download.totalBytes())
-                                .isPresent());
+                        () -> !Objects.equals(member.own().getLatestSnapshot(), before)
+                                || member.plugin()
+                                        .snapshotDownload(id)
+                                        .filter(download -> download.snapshot() != null)
+                                        .isPresent());
+                member.plugin().limitIncoming(OptionalLong.of(1), OptionalLong.empty());
                 System.out.println("downloading");
                 while (System.in.read() >= 0) {}
+            } catch (Exception e) {
+                System.out.println(e);
             } finally {
                 Runtime.getRuntime().halt(1);
             }
