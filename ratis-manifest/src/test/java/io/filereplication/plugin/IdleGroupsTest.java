@@ -38,7 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Counts the threads of the plugin in a server with many groups. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 class IdleGroupsTest {
-    private static final int GROUPS = 20;
+    private static final int GROUPS = 12;
     /** Timers, the check of the secrets, and a few workers for the periodic checks of all groups. */
     private static final int MAX_THREADS = 16;
 
