@@ -496,7 +496,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
             AddressBook addresses = new AddressBook(dataStreamAddresses);
             addresses.installIn(installedIn); // before a group creates its transport
             SetupCheck setup = new SetupCheck(
-                    RaftPeerId.valueOf(self.value()), ofServer, installedIn, addresses, shipsSnapshots, opened::find);
+                    RaftPeerId.valueOf(self.value()),
+                    ofServer,
+                    installedIn,
+                    addresses,
+                    shipsSnapshots,
+                    opened::find,
+                    id -> onDemand.state(id) != null);
             boolean whole = false;
             try {
                 for (GroupSettings settings : groups) {

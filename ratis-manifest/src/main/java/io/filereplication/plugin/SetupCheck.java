@@ -23,6 +23,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -78,6 +79,7 @@ final class SetupCheck {
     private final AddressBook addresses;
     private final boolean shipsSnapshots;
     private final Function<RaftGroupId, @Nullable GroupParts> fileGroups;
+    private final Predicate<RaftGroupId> isOnDemand;
 
     /** The names of the groups' Raft directories before the server was built. */
     private final Set<String> stored = new HashSet<>();
@@ -107,17 +109,20 @@ final class SetupCheck {
             Parameters parameters,
             AddressBook addresses,
             boolean shipsSnapshots,
-            Function<RaftGroupId, @Nullable GroupParts> fileGroups) {
+            Function<RaftGroupId, @Nullable GroupParts> fileGroups,
+            Predicate<RaftGroupId> isOnDemand) {
         this.self = self;
         this.properties = properties;
         this.parameters = parameters;
         this.addresses = addresses;
         this.shipsSnapshots = shipsSnapshots;
         this.fileGroups = fileGroups;
+        this.isOnDemand = isOnDemand;
         for (Path directory : NodeChecks.raftDirectories(properties)) {
             for (File group : Objects.requireNonNullElse(directory.toFile().listFiles(), new File[0])) {
                 stored.add(group.getName());
-                if (new File(group, FilePath.RESERVED_SEGMENT).exists()) {
+                String[] ours = group.list((parent, name) -> name.startsWith(FilePath.RESERVED_SEGMENT));
+                if (ours != null && ours.length > 0) {
                     shippedBefore.add(group.getName());
                 }
             }
@@ -273,7 +278,10 @@ final class SetupCheck {
         boolean isRegistered = machine != null && machine.isUsedBy(division);
         boolean needsManifest = files != null && files.hasStateMachine();
         boolean isWrapped = machine != null && isRegistered && machine.own() != machine.returned();
-        boolean needsWrapper = shipsSnapshots && (isWrapped || !installsItself(division.getStateMachine()));
+        boolean hasCheckpoints = isOnDemand.test(id);
+        boolean hasOwnTransfer =
+                !isWrapped && OwnTransfer.isInCharge(division.getStateMachine(), server.getProperties());
+        boolean needsWrapper = shipsSnapshots && !hasCheckpoints && !hasOwnTransfer;
         if (!isRegistered && (needsManifest || needsWrapper)) {
             // An application may leave some of its groups out on purpose.
             findings.add(
@@ -291,16 +299,9 @@ final class SetupCheck {
         // The directories of a server with another storage setting were not listed, so its groups may be old.
         boolean isNew =
                 NodeChecks.raftDirectories(server.getProperties()).equals(NodeChecks.raftDirectories(properties))
-                        && !(files == null && isRegistered ? shippedBefore : stored)
+                        && !(files == null && (isWrapped || hasCheckpoints) ? shippedBefore : stored)
                                 .contains(id.getUuid().toString());
-        return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper);
-    }
-
-    /** Returns true if the state machine handles a leader's notification, which Ratis passes on when its own transfer is off. */
-    private static boolean installsItself(StateMachine machine) {
-        RaftProperties off = new RaftProperties();
-        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(off, false);
-        return OwnTransfer.isInCharge(machine, off);
+        return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper || hasCheckpoints);
     }
 
     /** {@code ofSettings} takes precedence over the addresses in the group's configuration. */

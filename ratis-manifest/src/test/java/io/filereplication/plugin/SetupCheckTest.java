@@ -5,9 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Checkpoints;
+import io.filereplication.SnapshotId;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.io.PrintStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -260,16 +263,55 @@ class SetupCheckTest {
         assertRejected(server -> {}, "Peer n1 has no data stream address", "setDataStreamAddresses");
     }
 
+    private static final class WithHandler extends BaseStateMachine {
+        @Override
+        public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+            return CompletableFuture.completedFuture(first);
+        }
+    }
+
     @Test
-    void aStateMachineThatInstallsSnapshotsItselfNeedsNoWrapper() throws Exception {
-        start(server -> server.setStateMachine(new BaseStateMachine() {
-            @Override
-            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
-                return CompletableFuture.completedFuture(first);
-            }
-        }));
+    void anApplicationWithItsOwnTransferNeedsNoWrapper() throws Exception {
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+
+        start(server -> server.setStateMachine(new WithHandler()));
 
         assertThat(logged()).isEmpty();
+    }
+
+    @Test
+    void aHandlerThatRatisNeverCalledIsNoTransfer() {
+        assertRejected(server -> server.setStateMachine(new WithHandler()), "plugin.registry(");
+    }
+
+    /** Uses checkpoints on demand, but never gets as far as a transfer. */
+    private final class OnDemand extends BaseStateMachine implements Checkpoints {
+        @Override
+        public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
+            super.initialize(server, group, storage);
+            opened.add(plugin.openSnapshots(server, group, storage, this, this));
+        }
+
+        @Override
+        public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+            throw new AssertionError("There is no leader");
+        }
+
+        @Override
+        public SnapshotId write(Path empty) {
+            throw new AssertionError("There is no other member");
+        }
+
+        @Override
+        public void install(SnapshotId snapshot, Path files) {
+            throw new AssertionError("There is no other member");
+        }
+    }
+
+    @Test
+    void rejectsAWrongPortWithCheckpointsOnDemand() {
+        NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
+        assertRejected(server -> server.setStateMachine(new OnDemand()), NettyConfigKeys.DataStream.PORT_KEY);
     }
 
     @Test
