@@ -503,7 +503,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     shipsSnapshots,
                     opened::find,
                     id -> onDemand.state(id) != null);
-            boolean whole = false;
+            boolean isBuilt = false;
             try {
                 for (GroupSettings settings : groups) {
                     opened.add(settings, enrollment);
@@ -513,10 +513,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
                                 interceptors(opened, shipping, onDemand, mismatch)));
-                whole = true;
+                isBuilt = true;
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
             } finally {
-                if (!whole) {
+                if (!isBuilt) {
                     opened.close();
                     shared.close();
                 }

@@ -254,7 +254,7 @@ final class DataStreamConnection {
         private final CompletableFuture<DataStreamInput> opening;
 
         private final Duration connectTimeout;
-        private final long begunNanos;
+        private final long startNanos;
         private @Nullable DataStreamInput opened;
         /** A read without a reply yet. It is never cancelled, because its reply would then never be released. */
         private @Nullable CompletableFuture<ReferenceCountedObject<DataStreamReply>> pending;
@@ -268,13 +268,13 @@ final class DataStreamConnection {
         StreamResponse(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
             this.opening = opening;
             this.connectTimeout = connectTimeout;
-            this.begunNanos = System.nanoTime();
+            this.startNanos = System.nanoTime();
         }
 
         @Override
         public PeerTransport.@Nullable Packet next(Duration timeout) throws FetchException, InterruptedException {
             if (closed) {
-                throw new FetchException(FetchException.Kind.UNREACHABLE, "The answer on " + name + " is closed");
+                throw new FetchException(FetchException.Kind.UNREACHABLE, "The response on " + name + " is closed");
             }
             DataStreamInput input = opened == null ? awaitOpening(timeout) : opened;
             if (input == null) {
@@ -303,17 +303,17 @@ final class DataStreamConnection {
                     throw new SilentPeerException("No data arrived on " + name + ": " + Reasons.of(e), e);
                 }
                 throw new FetchException(
-                        FetchException.Kind.UNREACHABLE, "The answer on " + name + " broke off: " + Reasons.of(e), e);
+                        FetchException.Kind.UNREACHABLE, "The response on " + name + " broke off: " + Reasons.of(e), e);
             }
         }
 
         private @Nullable DataStreamInput awaitOpening(Duration timeout) throws FetchException, InterruptedException {
-            long left = connectTimeout.toNanos() - (System.nanoTime() - begunNanos);
+            long left = connectTimeout.toNanos() - (System.nanoTime() - startNanos);
             try {
                 opened = opening.get(Math.max(0, Math.min(left, timeout.toNanos())), TimeUnit.NANOSECONDS);
                 return opened;
             } catch (TimeoutException e) {
-                if (System.nanoTime() - begunNanos < connectTimeout.toNanos()) {
+                if (System.nanoTime() - startNanos < connectTimeout.toNanos()) {
                     return null;
                 }
                 retire();
@@ -366,7 +366,7 @@ final class DataStreamConnection {
             try {
                 input.close();
             } catch (IOException e) {
-                LOG.debug("{}: the answer did not close cleanly", name, e);
+                LOG.debug("{}: the response did not close cleanly", name, e);
             }
             if (pending != null) {
                 var unused = pending.whenComplete((reply, failure) -> {

@@ -109,15 +109,15 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
      * requester with their stack traces.
      */
     private static void transfer(FileServer server, Message content, WritableByteChannel stream) {
-        boolean sayEnd = true;
+        boolean sendsEnd = true;
         try {
-            sayEnd = server.serve(content.getContent().asReadOnlyByteBuffer(), channel(stream));
+            sendsEnd = server.serve(content.getContent().asReadOnlyByteBuffer(), channel(stream));
         } catch (IOException e) {
-            LOG.debug("An answer could not be written", e);
+            LOG.debug("A response could not be written", e);
         } catch (RuntimeException | Error e) {
             LOG.error("{} failed", server, e);
         }
-        if (sayEnd) {
+        if (sendsEnd) {
             end(stream);
         }
     }

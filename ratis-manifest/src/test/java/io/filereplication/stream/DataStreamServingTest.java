@@ -38,10 +38,10 @@ class DataStreamServingTest {
             new ServingNode(NodeId.of("n1"), Set.of(NodeId.of("n1")), ServeConfig.defaults(), scheduler);
     private final Stream stream = new Stream();
 
-    /** Ratis would answer an unknown kind of message with internal details. */
+    /** Ratis would reply to an unknown kind of message with internal details. */
     @ParameterizedTest
     @ValueSource(strings = {"46524550", "4652455001", "465245500100ffff", "46524550ff01", "46524550014d000000000000"})
-    void whateverBeginsWithOurMagicNumberGetsTheUniformRefusal(String hex) throws Exception {
+    void whateverBeginsWithOurMagicNumberGetsTheUniformRejection(String hex) throws Exception {
         serving(null).resolve(request(SERVED, hex)).transferTo(message(hex), stream);
         assertThat(stream.written).containsExactly(Unproven.message());
         assertThat(stream.open).isFalse();
@@ -103,12 +103,12 @@ class DataStreamServingTest {
         assertThat(stream.isOpen()).isFalse();
     }
 
-    /** Only a few refusals are written at a time. Further senders get no answer, so they hold no thread. */
+    /** Only a few rejections are written at a time. Further senders get no response, so they hold no thread. */
     @Test
     void whoIsOneTooManyIsLeftWithoutAWord() throws Exception {
         DataStreamServing serving = serving(null);
         List<Stream> streams = new ArrayList<>();
-        refuseAnotherWhileThisIsWritten(serving, streams);
+        rejectAnotherWhileThisIsWritten(serving, streams);
         Stream dropped = streams.get(ServeCapacity.MAX_UNPROVEN_ANSWERS);
         assertThat(streams).hasSize(ServeCapacity.MAX_UNPROVEN_ANSWERS + 1);
         assertThat(dropped.written).isEmpty();
@@ -153,10 +153,10 @@ class DataStreamServingTest {
         serving.resolve(request(RaftGroupId.randomId(), "46524550")).transferTo(message("46524550"), next);
     }
 
-    private static void refuseAnotherWhileThisIsWritten(DataStreamServing serving, List<Stream> streams)
+    private static void rejectAnotherWhileThisIsWritten(DataStreamServing serving, List<Stream> streams)
             throws IOException {
         Stream next = new Stream();
-        next.onWrite = () -> refuseAnotherWhileThisIsWritten(serving, streams);
+        next.onWrite = () -> rejectAnotherWhileThisIsWritten(serving, streams);
         streams.add(next);
         serving.resolve(request(SERVED, "46524550")).transferTo(message("46524550"), next);
     }

@@ -45,7 +45,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The transport against a real Ratis server. The tests supply its answers. */
+/** The transport against a real Ratis server. The tests supply its responses. */
 class DataStreamTransportTest {
     private static final NodeId PEER = NodeId.of("peer");
     private static final Duration CONNECT = Duration.ofSeconds(10);
@@ -81,32 +81,32 @@ class DataStreamTransportTest {
             return 0;
         });
 
-        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("question"), CONNECT)) {
-            assertThat(text(answer)).isEqualTo("question");
-            try (PeerTransport.Packet packet = answer.next(LONG)) {
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("request"), CONNECT)) {
+            assertThat(text(response)).isEqualTo("request");
+            try (PeerTransport.Packet packet = response.next(LONG)) {
                 assertThat(packet.buffers().stream()
                                 .mapToInt(ByteBuffer::remaining)
                                 .sum())
                         .isEqualTo((1 << 20) + 200);
             }
-            assertThat(text(answer)).isEqualTo("last");
-            assertThatThrownBy(() -> answer.next(LONG))
+            assertThat(text(response)).isEqualTo("last");
+            assertThatThrownBy(() -> response.next(LONG))
                     .isInstanceOfSatisfying(
                             FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
                     .hasMessageContaining("ended");
         }
     }
 
-    /** With TLS, Ratis asks for the name of the peer on an event loop. A slow name service would stop all connections. */
+    /** With TLS, Ratis looks up the name of the peer on an event loop. A slow name service would stop all connections. */
     @Test
     void anIpAddressIsItsOwnNameAndNoNameServiceIsAsked() throws Exception {
         server((request, stream) -> {
-            send(stream, bytes("answer"));
+            send(stream, bytes("response"));
             stream.close();
             return 0;
         });
-        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThat(text(answer)).isEqualTo("answer");
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(text(response)).isEqualTo("response");
         }
         assertThat(NetUtils.createSocketAddr(peer.getDataStreamAddress()).getAddress())
                 .as("the name before the slash is known without a lookup")
@@ -124,11 +124,11 @@ class DataStreamTransportTest {
                 .setDataStreamAddress("127.0.0.1:" + balancer.getLocalPort())
                 .build();
 
-        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             try (Socket accepted = balancer.accept()) {
                 assertThat(accepted.getInputStream().read()).isNotNegative();
             }
-            assertThatThrownBy(() -> answer.next(Duration.ofMinutes(1))).isInstanceOf(FetchException.class);
+            assertThatThrownBy(() -> response.next(Duration.ofMinutes(1))).isInstanceOf(FetchException.class);
         }
 
         balancer.setSoTimeout(1);
@@ -136,7 +136,7 @@ class DataStreamTransportTest {
     }
 
     @Test
-    void carriesManyAnswersOverOneConnectionAtOnce() throws Exception {
+    void carriesManyResponsesOverOneConnectionAtOnce() throws Exception {
         CountDownLatch both = new CountDownLatch(2);
         server((request, stream) -> {
             both.countDown();
@@ -155,16 +155,16 @@ class DataStreamTransportTest {
     }
 
     @Test
-    void aSilentAnswerIsToldFromABrokenOne() throws Exception {
+    void aSilentResponseIsToldFromABrokenOne() throws Exception {
         CountDownLatch goOn = new CountDownLatch(1);
         server((request, stream) -> {
             awaitQuietly(goOn);
             return 0;
         });
 
-        try (PeerTransport.Response answer = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThat(answer.next(Duration.ofMillis(10))).isNull();
-            assertThatThrownBy(() -> answer.next(LONG)).isInstanceOf(SilentPeerException.class);
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(response.next(Duration.ofMillis(10))).isNull();
+            assertThatThrownBy(() -> response.next(LONG)).isInstanceOf(SilentPeerException.class);
         } finally {
             goOn.countDown();
         }
@@ -173,8 +173,8 @@ class DataStreamTransportTest {
     @Test
     void connectsAgainAfterThePeerWasNotThere() throws Exception {
         DataStreamTransport transport = transport();
-        try (PeerTransport.Response answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThatThrownBy(() -> answer.next(LONG))
+        try (PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThatThrownBy(() -> response.next(LONG))
                     .isInstanceOfSatisfying(
                             FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
                     .isNotInstanceOf(SilentPeerException.class)
@@ -187,12 +187,12 @@ class DataStreamTransportTest {
             return 0;
         });
 
-        try (PeerTransport.Response answer = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThat(text(answer)).isEqualTo("here");
+        try (PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(text(response)).isEqualTo("here");
         }
     }
 
-    /** The server's queue of connections is full, so a new connection gets no answer. */
+    /** The server's queue of connections is full, so a new connection gets no response. */
     @Test
     void aConnectionThatDoesNotComeUpIsWaitedForByNobodyButItsReader() throws Exception {
         try (ServerSocket deaf =
@@ -203,7 +203,7 @@ class DataStreamTransportTest {
             try (PeerTransport.Response patient = transport.send(PEER, Lane.SMALL, bytes("1"), CONNECT);
                     PeerTransport.Response impatient = transport.send(PEER, Lane.SMALL, bytes("2"), little)) {
                 assertThat(patient.next(Duration.ofMillis(1)))
-                        .as("no answer yet")
+                        .as("no response yet")
                         .isNull();
                 patient.close();
                 assertThatThrownBy(() -> impatient.next(LONG))
@@ -244,9 +244,9 @@ class DataStreamTransportTest {
         }
     }
 
-    /** A forged answer may go on without end. Only closing the connection stops it. */
+    /** A forged response may go on without end. Only closing the connection stops it. */
     @Test
-    void aRejectedAnswerEndsItsConnectionAndAClosedOneDoesNot() throws Exception {
+    void aRejectedResponseEndsItsConnectionAndAClosedOneDoesNot() throws Exception {
         try (ServerSocket server =
                 new ServerSocket(port(peer.getDataStreamAddress()), 5, InetAddress.getLoopbackAddress())) {
             server.setSoTimeout((int) LONG.toMillis());
@@ -318,7 +318,7 @@ class DataStreamTransportTest {
     }
 
     @Test
-    void refusesWhoIsNotAMember() {
+    void rejectsANodeThatIsNotAMember() {
         assertThatThrownBy(() -> transport().send(NodeId.of("stranger"), Lane.SMALL, bytes("?"), CONNECT))
                 .isInstanceOfSatisfying(
                         FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
@@ -364,14 +364,14 @@ class DataStreamTransportTest {
         return transport;
     }
 
-    private void server(DataStreamApi answers) throws IOException {
+    private void server(DataStreamApi responses) throws IOException {
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(directory.toFile().getAbsoluteFile()));
         GrpcConfigKeys.Server.setPort(properties, port(peer.getAddress()));
         NettyConfigKeys.DataStream.setPort(properties, port(peer.getDataStreamAddress()));
         Parameters parameters = new Parameters();
-        RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> answers);
+        RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> responses);
         RaftServer server = RaftServer.newBuilder()
                 .setServerId(peer.getId())
                 .setGroup(RaftGroup.valueOf(groupId, peer))
@@ -392,8 +392,8 @@ class DataStreamTransportTest {
         assertThat(stream.write(message)).isEqualTo(message.remaining());
     }
 
-    private static String text(PeerTransport.Response answer) throws FetchException, InterruptedException {
-        try (PeerTransport.Packet packet = answer.next(LONG)) {
+    private static String text(PeerTransport.Response response) throws FetchException, InterruptedException {
+        try (PeerTransport.Packet packet = response.next(LONG)) {
             return StandardCharsets.UTF_8.decode(packet.buffers().get(0)).toString();
         }
     }
