@@ -11,6 +11,7 @@ import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.rpc.RpcFactory;
 import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.util.FileUtils;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -58,6 +59,11 @@ class SnapshotMigrationIT {
             assertThat(added.numbers(cluster.id()).installed()).isPositive();
 
             restartOneByOne(cluster, false);
+            for (SnapshotMember member : cluster.members()) {
+                Path ofPlugin = member.directory().resolve(cluster.id().getUuid() + "/.filereplication");
+                assertThat(ofPlugin).isDirectory();
+                FileUtils.deleteFully(ofPlugin);
+            }
             aFollowerInstallsASnapshot(cluster);
         }
     }
