@@ -12,6 +12,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
@@ -448,7 +449,7 @@ final class ContentFiles {
 
     private @Nullable OpenFile open(FilePath label, Content content) throws StorageException {
         Disk.Reader in = disk.read(content.name());
-        OpenContent opened = null;
+        OpenBytes opened = null;
         try {
             if (in == null || !in.stamp().equals(content.stamp())) {
                 return null;
@@ -460,7 +461,7 @@ final class ContentFiles {
             if (found == null) {
                 return null;
             }
-            opened = new OpenContent(label, found, in);
+            opened = new OpenBytes(label, found, in);
             return opened;
         } finally {
             if (opened == null && in != null) {
@@ -481,18 +482,6 @@ final class ContentFiles {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new StorageException(StorageException.Kind.INTERRUPTED, "Hashing a file was interrupted", e);
-        }
-    }
-
-    private record OpenContent(FilePath path, PrefixDigests digests, Disk.Reader in) implements OpenFile {
-        @Override
-        public int read(ByteBuffer target, long position) throws StorageException {
-            return in.read(target, position);
-        }
-
-        @Override
-        public void close() {
-            in.close();
         }
     }
 

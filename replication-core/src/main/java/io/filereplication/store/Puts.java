@@ -15,6 +15,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;

@@ -13,6 +13,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
