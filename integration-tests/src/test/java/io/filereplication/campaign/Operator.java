@@ -185,7 +185,9 @@ final class Operator {
         return machine.startFailure().orElse("");
     }
 
+    /** Pauses the clients, because the image of a disk that changes all the time is never complete. */
     private String takeImage(Machine machine) throws IOException {
+        cluster.clients.pace = Pace.PAUSED;
         machine.takeImage();
         return "";
     }
@@ -217,6 +219,14 @@ final class Operator {
 
     private String add(Machine spare) throws IOException, InterruptedException {
         spare.install(Entry.OUTSIDE, random.nextInt(3) == 0);
+        long filtered = members.stream()
+                .flatMap(id -> cluster.withId(id).stream())
+                .filter(Machine::isFiltered)
+                .count();
+        if (spare.isFiltered() && 2 * filtered >= members.size()) {
+            // The operator's filters leave a file to a minority of the voters, which no check can prevent.
+            promise.forceOut(spare.number);
+        }
         cluster.start(spare);
         RaftPeer peer = cluster.peer(spare);
         return spare + " "

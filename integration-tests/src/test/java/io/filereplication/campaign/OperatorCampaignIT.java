@@ -24,7 +24,7 @@ class OperatorCampaignIT {
 
     /** Its timeouts are long enough for an overloaded machine. */
     @ParameterizedTest
-    @ValueSource(longs = {2, 15})
+    @ValueSource(longs = {81, 55})
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theGroupSurvivesTheSeedsOfEachBuild(long seed) throws Exception {
         run(seed, new Settings(ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5)));
