@@ -19,6 +19,8 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Makes the application's state machine load an installed snapshot, and checks that it has. Supplies two steps that Ratis 3.3.0 demands
@@ -27,6 +29,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe.
  */
 final class Reload {
+    private static final Logger LOG = LoggerFactory.getLogger(Reload.class);
+
     /** Maximum wait for the transactions that a state machine without {@code pause()} still applies. */
     private static final Duration APPLY_TIMEOUT = Duration.ofMinutes(5);
 
@@ -99,8 +103,10 @@ final class Reload {
         if (own.getStateMachineStorage() instanceof SimpleStateMachineStorage cache
                 && hasSingleFileSnapshot(installation.directories().files())) {
             var unused = cache.loadLatestSnapshot();
+            resumeOrRepeat();
+        } else {
+            resume();
         }
-        resume();
         String problem = problem(snapshot);
         if (problem != null) {
             // The leader counts the snapshot as installed here, so an older state must not go on.
@@ -108,6 +114,24 @@ final class Reload {
                     + " from " + installation.directories().files() + ": " + problem
                     + ". The node stops, because the group counts on this snapshot. The old files are in "
                     + installation.replaced());
+        }
+    }
+
+    /**
+     * Repeats the reload of a state machine that replays its snapshot from the first entry, like the one in Ratis's tests.
+     * {@code BaseStateMachine} throws when the applied index decreases, but stores it, so the second reload begins like a start.
+     */
+    private void resumeOrRepeat() throws IOException {
+        long before = Indexes.applied(own);
+        try {
+            resume();
+        } catch (IllegalStateException e) {
+            long after = Indexes.applied(own);
+            if (after < 0 || after >= before) {
+                throw e;
+            }
+            LOG.debug("The state machine of {} went back to entry {}, and is reloaded again", group, after, e);
+            resume();
         }
     }
 

@@ -247,6 +247,7 @@ class ShippedStateMachineTest {
             }
         };
         private boolean searchesAgain = true;
+        private Runnable onLoad = () -> {};
         private CompletableFuture<Message> reply = CompletableFuture.completedFuture(Message.EMPTY);
         private int snapshots;
         private boolean loads = true;
@@ -279,6 +280,7 @@ class ShippedStateMachineTest {
                 return;
             }
             SingleFileSnapshotInfo latest = searchesAgain ? files.loadLatestSnapshot() : files.getLatestSnapshot();
+            onLoad.run();
             if (latest != null) {
                 setLastAppliedTermIndex(latest.getTermIndex());
             }
@@ -862,6 +864,27 @@ class ShippedStateMachineTest {
 
         assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
         assertThat(machine.getLifeCycleState()).isEqualTo(LifeCycle.State.NEW);
+    }
+
+    @Test
+    void aStateMachineMayReplayItsSnapshotFromTheFirstEntry() throws Exception {
+        own.applied(5);
+        own.onLoad = () -> own.notifyTermIndexUpdated(1, 1);
+
+        install(20);
+
+        assertThat(own.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(1, 20));
+    }
+
+    @Test
+    void anyOtherFailedReloadIsNotRepeated() {
+        own.applied(5);
+        own.onLoad = () -> {
+            own.onLoad = () -> {};
+            throw new IllegalStateException("damaged");
+        };
+
+        assertThatThrownBy(() -> install(20)).hasMessage("damaged");
     }
 
     @Test
