@@ -262,7 +262,7 @@ public final class FaultyProxy implements AutoCloseable {
                 long behind = passed.get() - afterBytes;
                 buffer[(int) Math.max(0, count - 1 - behind)] ^= 4;
             } else if (now == Fault.RESET) {
-                Awaitility.await().atMost(TestCluster.PATIENCE).until(mayReset);
+                Awaitility.await().atMost(TestCluster.TIMEOUT).until(mayReset);
                 client.setSoLinger(true, 0);
                 client.close();
             }

@@ -24,7 +24,7 @@ import org.apache.ratis.protocol.RaftPeer;
  * @param tls TLS settings of the connection
  */
 public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final int LONGEST_ANSWER = 200;
 
     /**
@@ -39,8 +39,8 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
         try (DataStreamTransport transport =
                         new DataStreamTransport("test", group, id -> peer, TestCluster.properties(), tls);
-                PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), PATIENCE);
-                PeerTransport.Packet packet = answer.next(PATIENCE)) {
+                PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
+                PeerTransport.Packet packet = answer.next(TIMEOUT)) {
             if (packet == null) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, "no answer");
             }

@@ -94,7 +94,7 @@ class JoinIT {
             assertThat(cluster.node(1)
                             .group()
                             .changeMembers()
-                            .remove(cluster.peer(3).getId(), TestCluster.PATIENCE))
+                            .remove(cluster.peer(3).getId(), TestCluster.TIMEOUT))
                     .hasSize(2);
         } finally {
             isBusy.set(false);

@@ -51,16 +51,16 @@ class MetricsIT {
             awaitNumber(node, "pulled", 1);
             awaitNumber(node, "pulled_bytes", SIZE);
             await("what node " + node + " has done")
-                    .atMost(TestCluster.PATIENCE)
+                    .atMost(TestCluster.TIMEOUT)
                     .untilAsserted(() -> assertThatNumbersAreOfOnePull(node));
         }
         awaitNumber(1, "published_local", 1);
         awaitNumber(1, "manifest_bytes", SIZE);
         await("proposals of node 1")
-                .atMost(TestCluster.PATIENCE)
+                .atMost(TestCluster.TIMEOUT)
                 .untilAsserted(() -> assertThat(number(1, "client_proposals")).isPositive());
         await("what was pulled was served")
-                .atMost(TestCluster.PATIENCE)
+                .atMost(TestCluster.TIMEOUT)
                 .until(() -> sum(1, "serve_peer_bytes") + sum(2, "serve_peer_bytes") + sum(3, "serve_peer_bytes")
                         >= 2 * SIZE);
     }
@@ -99,7 +99,7 @@ class MetricsIT {
 
     private void awaitNumber(int node, String name, double wanted) {
         await(name + " of node " + node)
-                .atMost(TestCluster.PATIENCE)
+                .atMost(TestCluster.TIMEOUT)
                 .untilAsserted(() -> assertThat(number(node, name)).isEqualTo(wanted));
     }
 

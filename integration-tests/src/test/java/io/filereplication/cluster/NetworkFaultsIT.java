@@ -74,7 +74,7 @@ class NetworkFaultsIT {
     private void awaitOnSecond(String path) {
         cluster.node(2)
                 .files()
-                .awaitLocal(FilePath.of(path), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of(path), TestCluster.TIMEOUT)
                 .join();
     }
 
@@ -161,7 +161,7 @@ class NetworkFaultsIT {
         }
 
         awaitNothingIsBeingAnswered();
-        await().atMost(TestCluster.PATIENCE).untilAsserted(() -> {
+        await().atMost(TestCluster.TIMEOUT).untilAsserted(() -> {
             assertThat(dataStreamThreads())
                     .allSatisfy((name, count) ->
                             assertThat(count).as(name).isLessThanOrEqualTo(threads.getOrDefault(name, 0)));
@@ -176,7 +176,7 @@ class NetworkFaultsIT {
         assertThat(after.hellos()).isBetween(before.hellos(), before.hellos() + again);
         assertThat(after.provenSessions()).isBetween(before.provenSessions(), before.provenSessions() + again);
         await("sessions that nobody proved have ended")
-                .atMost(TestCluster.PATIENCE)
+                .atMost(TestCluster.TIMEOUT)
                 .until(() -> stats().unprovenSessions() == 0);
         put("afterwards", 3 * MIB);
         cluster.assertConverged(expected);
@@ -213,7 +213,7 @@ class NetworkFaultsIT {
      * reason.
      */
     private void awaitRefused(ServeStats heard, long connections) {
-        await().atMost(TestCluster.PATIENCE)
+        await().atMost(TestCluster.TIMEOUT)
                 .untilAsserted(() -> assertThat(stats().authFailures())
                         .containsExactlyInAnyOrderEntriesOf(Map.of(
                                 ProofFailure.REPEATED_HELLO, connections * heard.hellos(),
@@ -221,7 +221,7 @@ class NetworkFaultsIT {
     }
 
     private void awaitNothingIsBeingAnswered() {
-        await().atMost(TestCluster.PATIENCE).untilAsserted(() -> {
+        await().atMost(TestCluster.TIMEOUT).untilAsserted(() -> {
             ServeCapacity.Usage now = cluster.node(1).serveUsage();
             assertThat(now.transfers()).isZero();
             assertThat(now.helloAnswers()).isZero();

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class NetworkNamespaceIT {
     private static final int MIB = 1 << 20;
-    private static final Duration PATIENCE = Duration.ofMinutes(2);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
     @TempDir
     Path directory;
@@ -90,13 +90,13 @@ class NetworkNamespaceIT {
             byte[] content = new byte[48 * MIB];
             random.nextBytes(content);
             put(first, "large", content);
-            await().atMost(PATIENCE).until(() -> first.group().serveStats().bytes() > 12 * MIB);
+            await().atMost(TIMEOUT).until(() -> first.group().serveStats().bytes() > 12 * MIB);
 
             // The rest takes half a minute at this rate, so the transfer is still running when the cable is pulled.
             first.limitOutgoing(OptionalLong.of(MIB), OptionalLong.empty());
             assertThat(ip("link", "set", here, "down")).isTrue();
             await("the nodes have lost each other")
-                    .atMost(PATIENCE)
+                    .atMost(TIMEOUT)
                     .until(() -> first.server().getDivision(group).getInfo().getLeaderId() == null);
             assertThat(directory.resolve("n2/files/large")).doesNotExist();
             assertThat(ip("link", "set", here, "up")).isTrue();
@@ -104,11 +104,11 @@ class NetworkNamespaceIT {
 
             awaitOnSecond("large", content);
             assertThat(first.group().serveStats().authFailures()).isEmpty();
-            await().atMost(PATIENCE).until(() -> first.serveUsage().transfers() == 0);
+            await().atMost(TIMEOUT).until(() -> first.serveUsage().transfers() == 0);
         } finally {
             second.getOutputStream().close();
             if (!second.waitFor(20, TimeUnit.SECONDS)) {
-                second.destroyForcibly().waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS);
+                second.destroyForcibly().waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
             }
         }
     }
@@ -144,7 +144,7 @@ class NetworkNamespaceIT {
     private void awaitOnSecond(String path, byte[] content) throws IOException {
         Path file = directory.resolve("n2/files").resolve(path);
         await("the second node has " + path)
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .failFast(() -> assertThat(Files.readString(directory.resolve("log2"), StandardCharsets.UTF_8))
                         .doesNotContain("Exception in thread \"main\""))
                 .until(() -> Files.exists(file));

@@ -48,8 +48,8 @@ class OperatingIT {
         ReplicatedGroup paused = cluster.node(2).group();
         paused.pausePulling();
         cluster.put(1, "file", content);
-        await().atMost(TestCluster.PATIENCE).until(() -> paused.manifest().get(FILE) != null);
-        assertThat(paused.drain(TestCluster.PATIENCE)).isTrue();
+        await().atMost(TestCluster.TIMEOUT).until(() -> paused.manifest().get(FILE) != null);
+        assertThat(paused.drain(TestCluster.TIMEOUT)).isTrue();
         assertThat(cluster.filesOnDisk(2)).isEmpty();
         assertThat(paused.pullStats().get(PullNumber.PAUSED)).isOne();
 
@@ -65,7 +65,7 @@ class OperatingIT {
         ReplicatedGroup origin = cluster.node(1).group();
         origin.pauseServing();
         cluster.put(1, "file", content);
-        await().atMost(TestCluster.PATIENCE).until(() -> origin.serveStats().refused() > 0);
+        await().atMost(TestCluster.TIMEOUT).until(() -> origin.serveStats().refused() > 0);
         assertThat(cluster.filesOnDisk(2)).isEmpty();
 
         origin.resumeServing();
@@ -79,7 +79,7 @@ class OperatingIT {
         cluster.node(2).limitIncoming(OptionalLong.of(1_000), OptionalLong.empty());
         cluster.node(1).limitOutgoing(OptionalLong.empty(), OptionalLong.of(1_000));
         cluster.put(1, "file", content);
-        await().atMost(TestCluster.PATIENCE)
+        await().atMost(TestCluster.TIMEOUT)
                 .until(() -> cluster.node(2).group().pullStats().get(PullNumber.IN_FLIGHT) == 1);
         assertThat(cluster.filesOnDisk(2)).isEmpty();
 
@@ -96,7 +96,7 @@ class OperatingIT {
         }
         for (int node : new int[] {1, 2}) {
             ReplicatedGroup group = cluster.node(node).group();
-            assertThat(group.drain(TestCluster.PATIENCE)).isTrue();
+            assertThat(group.drain(TestCluster.TIMEOUT)).isTrue();
             assertThat(group.pullStats().get(PullNumber.IN_FLIGHT)).isZero();
             assertThat(group.serveStats().transfers()).isZero();
         }
@@ -113,7 +113,7 @@ class OperatingIT {
             assertThat(read(replaced)).isEqualTo(content);
             try (OpenFile removed = cluster.node(2).files().open(FILE)) {
                 cluster.node(1).files().deleteAsync(FILE).join();
-                await().atMost(TestCluster.PATIENCE)
+                await().atMost(TestCluster.TIMEOUT)
                         .until(() -> !Files.exists(cluster.storageRoot(2).resolve("file")));
                 assertThat(read(removed)).isEqualTo(newer);
             }

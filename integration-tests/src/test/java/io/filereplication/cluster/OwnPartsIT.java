@@ -151,7 +151,7 @@ class OwnPartsIT {
     private void awaitLocal(int node, String path) {
         cluster.node(node)
                 .files()
-                .awaitLocal(FilePath.of(path), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of(path), TestCluster.TIMEOUT)
                 .join();
     }
 
@@ -159,7 +159,7 @@ class OwnPartsIT {
         private final List<String> events = new CopyOnWriteArrayList<>();
 
         void awaited(String event) {
-            await(event).atMost(TestCluster.PATIENCE).until(() -> events.contains(event));
+            await(event).atMost(TestCluster.TIMEOUT).until(() -> events.contains(event));
         }
 
         @Override

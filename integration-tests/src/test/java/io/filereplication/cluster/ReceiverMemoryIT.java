@@ -34,13 +34,13 @@ class ReceiverMemoryIT {
             cluster.put(1, "warm-up", new byte[MIB]);
             cluster.node(2)
                     .files()
-                    .awaitLocal(FilePath.of("warm-up"), TestCluster.PATIENCE)
+                    .awaitLocal(FilePath.of("warm-up"), TestCluster.TIMEOUT)
                     .join();
             cluster.node(2).limitIncoming(OptionalLong.of(24 * MIB), OptionalLong.empty());
             long heldBefore = held();
             long usedBefore = used();
             cluster.put(1, "large", content);
-            CompletableFuture<?> here = cluster.node(2).files().awaitLocal(FilePath.of("large"), TestCluster.PATIENCE);
+            CompletableFuture<?> here = cluster.node(2).files().awaitLocal(FilePath.of("large"), TestCluster.TIMEOUT);
             long held = 0;
             long used = 0;
             while (!isDone(here)) {
@@ -66,13 +66,13 @@ class ReceiverMemoryIT {
             long before = used();
             cluster.node(2).limitIncoming(OptionalLong.of(MIB), OptionalLong.empty());
             cluster.put(1, "large", content);
-            await().atMost(TestCluster.PATIENCE)
+            await().atMost(TestCluster.TIMEOUT)
                     .until(() -> cluster.node(2).group().pullStats().get(PullNumber.IN_FLIGHT) == 1
                             && cluster.node(1).group().serveStats().bytes() > 8 * MIB);
 
             cluster.node(1).files().deleteAsync(FilePath.of("large")).join();
 
-            await().atMost(TestCluster.PATIENCE).untilAsserted(() -> {
+            await().atMost(TestCluster.TIMEOUT).untilAsserted(() -> {
                 assertThat(cluster.node(2).group().pullStats().get(PullNumber.IN_FLIGHT))
                         .isZero();
                 assertThat(cluster.node(1).serveUsage().transfers()).isZero();

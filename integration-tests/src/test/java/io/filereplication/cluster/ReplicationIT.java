@@ -91,7 +91,7 @@ class ReplicationIT {
         cluster.awaitCaughtUp(2);
         cluster.node(2)
                 .files()
-                .awaitLocal(FilePath.of("orphan"), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of("orphan"), TestCluster.TIMEOUT)
                 .join();
         cluster.stop(1);
 
@@ -143,7 +143,7 @@ class ReplicationIT {
         put(1, "rotten", MIB + 100);
         cluster.node(2)
                 .files()
-                .awaitLocal(FilePath.of("rotten"), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of("rotten"), TestCluster.TIMEOUT)
                 .join();
         rot(cluster.storageRoot(1).resolve("rotten"));
 
@@ -160,10 +160,10 @@ class ReplicationIT {
         put(1, "secret", MIB);
         cluster.node(2)
                 .files()
-                .awaitLocal(FilePath.of("secret"), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of("secret"), TestCluster.TIMEOUT)
                 .join();
 
-        await().atMost(TestCluster.PATIENCE)
+        await().atMost(TestCluster.TIMEOUT)
                 .until(() -> cluster.node(3).group().pullStats().get(PullNumber.AUTH_FAILURE) > 0);
 
         assertThat(cluster.node(3).group().pullStats().get(PullNumber.MISSING)).isEqualTo(1);

@@ -98,7 +98,7 @@ class SecretsIT {
 
     /** Puts files until all nodes except {@code behind} use the secrets of {@code step}. */
     private void replicateUntilSeen(TestCluster cluster, List<String> step, int behind) {
-        await().atMost(TestCluster.PATIENCE).pollInterval(Duration.ofMillis(50)).until(() -> {
+        await().atMost(TestCluster.TIMEOUT).pollInterval(Duration.ofMillis(50)).until(() -> {
             put(cluster);
             return isSeen(cluster, step, behind);
         });
@@ -127,7 +127,7 @@ class SecretsIT {
             last = put.join().path();
         }
         for (int i = 1; i <= 3; i++) {
-            cluster.node(i).files().awaitLocal(last, TestCluster.PATIENCE).join();
+            cluster.node(i).files().awaitLocal(last, TestCluster.TIMEOUT).join();
         }
     }
 

@@ -83,12 +83,12 @@ class SecurityIT {
         cluster.customize(3, node -> node.setParameters(certificates.mutualTls(STRANGER)));
         cluster.start();
         // The bootstrap waits 30 s for the stranger, as long as a put waits for a leader.
-        await().atMost(TestCluster.PATIENCE.plusSeconds(30))
+        await().atMost(TestCluster.TIMEOUT.plusSeconds(30))
                 .until(() -> cluster.node(1).group().fullyCaughtUp());
         put(1, 1 << 20);
         cluster.node(2)
                 .files()
-                .awaitLocal(FilePath.of("file1"), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of("file1"), TestCluster.TIMEOUT)
                 .join();
 
         String address = cluster.node(1).server().getPeer().getAddress();

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** A peer with the right secret requests more bytes than the network buffers hold, and reads nothing. */
 class StalledReaderIT {
     private static final int MIB = 1 << 20;
-    private static final Duration PATIENCE = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     /** The responses to so many requests do not fit into the buffers of sender and receiver. */
     private static final int REQUESTS = 3;
 
@@ -69,13 +69,13 @@ class StalledReaderIT {
                                 NodeId.of("n1"),
                                 Lane.BULK,
                                 session.request(whole).message(),
-                                PATIENCE));
+                                TIMEOUT));
                     }
-                    await().atMost(TestCluster.PATIENCE)
+                    await().atMost(TestCluster.TIMEOUT)
                             .until(() -> cluster.node(1).serveUsage().transfers() > 0 && proxy.touched() == 1);
                     put(cluster, "meanwhile", 9 * MIB);
                     cluster.assertConverged(expected);
-                    await().atMost(TestCluster.PATIENCE)
+                    await().atMost(TestCluster.TIMEOUT)
                             .until(() -> cluster.node(1).group().serveStats().stalledReaders() > stalledBefore);
                     awaitNothingIsTaken(cluster);
                 } finally {
@@ -92,7 +92,7 @@ class StalledReaderIT {
 
     /** Waits, because the server releases a permit a moment after the reader has the complete response. */
     private static void awaitNothingIsTaken(TestCluster cluster) {
-        await().atMost(TestCluster.PATIENCE)
+        await().atMost(TestCluster.TIMEOUT)
                 .untilAsserted(
                         () -> assertThat(taken(cluster.node(1).serveUsage())).containsOnly(0));
     }

@@ -48,7 +48,7 @@ import org.apache.ratis.util.TimeDuration;
  * <p>By default, a put needs only one copy, so that the other nodes pull the file afterwards. See {@link #holdingMajority}.
  */
 final class TestCluster implements AutoCloseable {
-    static final Duration PATIENCE = Duration.ofSeconds(60);
+    static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final byte[] SECRET =
             "the secret that all nodes of the test cluster share".getBytes(StandardCharsets.UTF_8);
 
@@ -208,10 +208,10 @@ final class TestCluster implements AutoCloseable {
     /** Makes node {@code number} replace the beginning of its log with a snapshot. The log must have several segments. */
     void purge(int number) throws IOException {
         // A request for a snapshot gives way to log entries that are not applied yet.
-        assertThat(node(number).files().awaitCurrent()).succeedsWithin(PATIENCE);
+        assertThat(node(number).files().awaitCurrent()).succeedsWithin(TIMEOUT);
         snapshot(number);
         RaftLog log = node(number).server().getDivision(group.getGroupId()).getRaftLog();
-        await("node " + number + " purges its log").atMost(PATIENCE).until(() -> log.getStartIndex() != 0);
+        await("node " + number + " purges its log").atMost(TIMEOUT).until(() -> log.getStartIndex() != 0);
     }
 
     /** Makes node {@code number} write a snapshot. Returns the log index of the snapshot. */
@@ -221,7 +221,7 @@ final class TestCluster implements AutoCloseable {
                 .setProperties(properties())
                 .build()) {
             return client.getSnapshotManagementApi(peer(number).getId())
-                    .create(PATIENCE.toMillis())
+                    .create(TIMEOUT.toMillis())
                     .getLogIndex();
         }
     }
@@ -235,14 +235,14 @@ final class TestCluster implements AutoCloseable {
     /** Waits until node {@code number} reports that it is fully caught up. */
     void awaitCaughtUp(int number) {
         await("node " + number + " is fully caught up")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .until(() -> node(number).group().fullyCaughtUp());
     }
 
     /** Waits until node {@code number} has pulled exactly so many files. The node counts a file after it has published it. */
     void awaitPulled(int number, long files) {
         await("the pulls of node " + number)
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(node(number).group().pullStats().get(PullNumber.PULLED))
                         .isEqualTo(files));
     }
@@ -256,7 +256,7 @@ final class TestCluster implements AutoCloseable {
         expected.forEach((path, content) -> contents.put(path, ByteBuffer.wrap(content)));
         running.keySet()
                 .forEach(number -> await("node " + number + " converges")
-                        .atMost(PATIENCE)
+                        .atMost(TIMEOUT)
                         .untilAsserted(() -> {
                             assertThat(manifest(number)).isEqualTo(digests);
                             assertThat(filesOnDisk(number)).isEqualTo(contents);

@@ -52,7 +52,7 @@ public final class TracedNodes {
             cluster.start();
             put(cluster, 1, "before");
             cluster.put(3, "nobody-gets-this", new byte[1]);
-            await().atMost(TestCluster.PATIENCE)
+            await().atMost(TestCluster.TIMEOUT)
                     .until(() -> cluster.node(3).group().serveStats().authFailure() > 0);
             rotate(cluster, directory, "old:" + OLD + "\nnew:" + NEW, () -> haveSeen(cluster, List.of("old", "new")));
             rotate(cluster, directory, "new:" + NEW + "\nold:" + OLD, () -> haveSeen(cluster, List.of("new", "old")));
@@ -75,7 +75,7 @@ public final class TracedNodes {
         for (int i = 1; i <= 2; i++) {
             write(directory.resolve("secrets" + i), text);
         }
-        long until = System.nanoTime() + TestCluster.PATIENCE.toNanos();
+        long until = System.nanoTime() + TestCluster.TIMEOUT.toNanos();
         for (boolean over = false; !over; ) {
             over = seen.call();
             if (!over && System.nanoTime() > until) {
@@ -138,7 +138,7 @@ public final class TracedNodes {
         cluster.put(node, path, path.getBytes(StandardCharsets.UTF_8));
         cluster.node(3 - node)
                 .files()
-                .awaitLocal(FilePath.of(path), TestCluster.PATIENCE)
+                .awaitLocal(FilePath.of(path), TestCluster.TIMEOUT)
                 .join();
     }
 

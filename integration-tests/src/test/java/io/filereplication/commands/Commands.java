@@ -34,7 +34,7 @@ public final class Commands implements AutoCloseable {
     static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
 
     /** Longest wait for a state of the cluster. It covers an election on a busy machine with two processors. */
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
+    private static final Duration TIMEOUT = Duration.ofMinutes(5);
 
     private static final Duration POLL = Duration.ofMillis(200);
 
@@ -206,7 +206,7 @@ public final class Commands implements AutoCloseable {
     }
 
     private void awaitEnd(Process process, String id) throws InterruptedException {
-        assertThat(process.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS))
+        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS))
                 .as("%s has ended", id)
                 .isTrue();
     }
@@ -260,7 +260,7 @@ public final class Commands implements AutoCloseable {
      */
     public void awaitWell(String id) {
         Awaitility.await(id + " is well")
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .pollInterval(POLL)
                 .untilAsserted(() -> on(id, "status", "--check").succeeds());
     }
@@ -268,14 +268,14 @@ public final class Commands implements AutoCloseable {
     /** Waits until {@code path} has this text on node {@code id}. */
     public void awaitText(String id, String path, String text) {
         Awaitility.await(path + " on " + id + " is " + text)
-                .atMost(PATIENCE)
+                .atMost(TIMEOUT)
                 .until(() -> Files.exists(published(id, path))
                         && Files.readString(published(id, path)).equals(text));
     }
 
     public void await(String what, Callable<Boolean> condition) {
         try {
-            Awaitility.await(what).atMost(PATIENCE).pollInterval(POLL).until(condition);
+            Awaitility.await(what).atMost(TIMEOUT).pollInterval(POLL).until(condition);
         } catch (ConditionTimeoutException e) {
             throw new AssertionError(e.getMessage() + endsOfLogs(), e);
         }

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** A node that cannot work reports its problem. If only a restart helps, its process ends. */
 class NodeHealthIT {
     private static final Path PRLIMIT = Path.of("/usr/bin/prlimit");
-    private static final Duration PATIENCE = Duration.ofMinutes(2);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
     @TempDir
     static Path home;
@@ -140,7 +140,7 @@ class NodeHealthIT {
     }
 
     private static void assertEndsWith(Process process, String id, String sentence) throws Exception {
-        assertThat(process.waitFor(PATIENCE.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         assertThat(process.exitValue()).isEqualTo(1);
         assertThat(Files.readString(commands.directory(id).resolve("log"))).contains(sentence);
     }
@@ -163,7 +163,7 @@ class NodeHealthIT {
 
     private static HttpResponse<String> get(String path) throws IOException, InterruptedException {
         HttpRequest request = HttpRequest.newBuilder(URI.create("http://" + HTTP + path))
-                .timeout(PATIENCE)
+                .timeout(TIMEOUT)
                 .build();
         return CLIENT.send(request, HttpResponse.BodyHandlers.ofString());
     }

@@ -26,7 +26,7 @@ final class ShellScript implements AutoCloseable {
     private static final Pattern PORT = Pattern.compile("\\b6[1-9]0[1-9]\\b");
 
     /** Ends a script that hangs. */
-    private static final long PATIENCE_MINUTES = 20;
+    private static final long TIMEOUT_MINUTES = 20;
 
     private final Path home;
     private final String documented;
@@ -86,7 +86,7 @@ final class ShellScript implements AutoCloseable {
         builder.environment().remove("JAVA_HOME");
         builder.environment().merge("PATH", programs + ":" + install(), (path, ours) -> ours + ":" + path);
         Process process = builder.start();
-        boolean ended = process.waitFor(PATIENCE_MINUTES, TimeUnit.MINUTES);
+        boolean ended = process.waitFor(TIMEOUT_MINUTES, TimeUnit.MINUTES);
         if (!ended) {
             process.descendants().forEach(ProcessHandle::destroyForcibly);
             process.destroyForcibly();

@@ -39,7 +39,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The example application: file groups are added to and removed from running servers. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
 class CountingServerIT {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "the secret that the counting servers share".getBytes(StandardCharsets.UTF_8);
 
     @TempDir
@@ -86,7 +86,7 @@ class CountingServerIT {
 
     private void assertEverywhere(RaftGroupId group, String path, String text) {
         for (CountingServer server : servers) {
-            server.files(group).awaitLocal(FilePath.of(path), PATIENCE).join();
+            server.files(group).awaitLocal(FilePath.of(path), TIMEOUT).join();
             assertThat(server.storageRoot(group).resolve(path)).hasContent(text);
         }
     }
@@ -112,7 +112,7 @@ class CountingServerIT {
         assertEverywhere(reports, "same/path", "a report");
         assertEverywhere(images, "same/path", "an image");
         for (CountingServer server : servers) {
-            await().atMost(PATIENCE).until(() -> server.counted() == 2);
+            await().atMost(TIMEOUT).until(() -> server.counted() == 2);
             assertThat(server.files(reports).list("", null, 10)).hasSize(1);
             assertThat(server.files(images).list("", null, 10)).hasSize(1);
         }
@@ -209,7 +209,7 @@ class CountingServerIT {
     }
 
     private int numberOfOne(boolean leading, RaftGroupId group) {
-        int leader = await("somebody leads").atMost(PATIENCE).until(() -> leader(group), found -> found >= 0);
+        int leader = await("somebody leads").atMost(TIMEOUT).until(() -> leader(group), found -> found >= 0);
         return leading ? leader : (leader + 1) % servers.size();
     }
 

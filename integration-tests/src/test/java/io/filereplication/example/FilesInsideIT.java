@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The application's own state machine holds the manifest: one log entry changes the files and the application's state. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 class FilesInsideIT {
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     Path directory;
@@ -75,7 +75,7 @@ class FilesInsideIT {
                 assertThatThrownBy(refused::commit).isInstanceOf(ChangeRefusedException.class);
             }
 
-            second.files().awaitLocal(merged, PATIENCE).get();
+            second.files().awaitLocal(merged, TIMEOUT).get();
             assertThat(directory.resolve("n2/files/sales/all.csv")).hasSameBinaryContentAs(source);
             assertThat(first.stateMachine().rows()).isEqualTo(4);
             assertThat(second.stateMachine().rows()).isEqualTo(4);
@@ -89,7 +89,7 @@ class FilesInsideIT {
 
         try (FilesInsideServer again = start(one);
                 FilesInsideServer other = start(two)) {
-            await().atMost(PATIENCE)
+            await().atMost(TIMEOUT)
                     .until(() -> again.stateMachine().rows() == 4
                             && other.stateMachine().rows() == 4);
             assertThat(again.files().get(merged)).isNotNull();
@@ -116,18 +116,18 @@ class FilesInsideIT {
                     .build()) {
                 for (RaftPeer peer : List.of(one, two)) {
                     assertThat(client.getSnapshotManagementApi(peer.getId())
-                                    .create(true, PATIENCE.toMillis())
+                                    .create(true, TIMEOUT.toMillis())
                                     .isSuccess())
                             .isTrue();
                 }
             }
 
             try (FilesInsideServer third = start(three)) {
-                third.files().awaitLocal(FilePath.of("part/19"), PATIENCE).get();
+                third.files().awaitLocal(FilePath.of("part/19"), TIMEOUT).get();
                 put(second, "later", source);
-                third.files().awaitLocal(FilePath.of("later"), PATIENCE).get();
+                third.files().awaitLocal(FilePath.of("later"), TIMEOUT).get();
                 // The application counts the rows after the manifest has the file.
-                await().atMost(PATIENCE)
+                await().atMost(TIMEOUT)
                         .untilAsserted(
                                 () -> assertThat(third.stateMachine().rows()).isEqualTo(42));
                 assertThat(third.stateMachine().getLatestSnapshot())

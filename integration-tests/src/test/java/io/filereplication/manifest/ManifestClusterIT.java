@@ -39,7 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The manifest in a real cluster: installed snapshots, new leaders, and new or restarted nodes. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
 class ManifestClusterIT {
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final long SNAPSHOT_EVERY = 20;
     /** The test fails if Ratis has not purged its log after this many entries. */
     private static final int MAX_UNTIL_PURGED = 5_000;
@@ -143,12 +143,12 @@ class ManifestClusterIT {
     }
 
     private void awaitSame(int first, int second) {
-        await().atMost(PATIENCE).untilAsserted(() -> assertThat(all(second)).isEqualTo(all(first)));
+        await().atMost(TIMEOUT).untilAsserted(() -> assertThat(all(second)).isEqualTo(all(first)));
     }
 
     /** Waits until {@code second} has installed the leader's snapshot, called its listeners, and has the same manifest. */
     private void awaitSameBySnapshot(int first, int second) {
-        await().atMost(PATIENCE).untilAsserted(() -> {
+        await().atMost(TIMEOUT).untilAsserted(() -> {
             assertThat(all(second)).isEqualTo(all(first));
             assertThat(cluster.node(second).stateMachine(cluster.group()).installedSnapshotIndex())
                     .isPositive();
@@ -172,7 +172,7 @@ class ManifestClusterIT {
     }
 
     private int awaitLeader() {
-        return await().atMost(PATIENCE).until(() -> cluster.leader(), leader -> leader >= 0);
+        return await().atMost(TIMEOUT).until(() -> cluster.leader(), leader -> leader >= 0);
     }
 
     private int follower() {
@@ -281,7 +281,7 @@ class ManifestClusterIT {
     @Test
     void registrationsSurviveChangesOfTheLeader() throws Exception {
         int own = follower();
-        Writer writer = cluster.writer(own, scheduler, WriterSettings.defaults().withTimeout(PATIENCE.multipliedBy(3)));
+        Writer writer = cluster.writer(own, scheduler, WriterSettings.defaults().withTimeout(TIMEOUT.multipliedBy(3)));
         List<CompletableFuture<ChangeResult>> answers = new ArrayList<>();
         List<FilePath> paths = new ArrayList<>();
         for (int round = 0; round < 3; round++) {
@@ -306,7 +306,7 @@ class ManifestClusterIT {
         }
         for (int node = 0; node < 3; node++) {
             int number = node;
-            await().atMost(PATIENCE)
+            await().atMost(TIMEOUT)
                     .untilAsserted(
                             () -> assertThat(cluster.manifest(number).count()).isEqualTo(answers.size()));
         }
@@ -319,7 +319,7 @@ class ManifestClusterIT {
             try (RaftClient raft = cluster.raftClient()) {
                 assertThat(raft.admin()
                                 .transferLeadership(
-                                        cluster.node((own + 1) % 3).peer().getId(), PATIENCE.toMillis())
+                                        cluster.node((own + 1) % 3).peer().getId(), TIMEOUT.toMillis())
                                 .isSuccess())
                         .isTrue();
             }
@@ -348,7 +348,7 @@ class ManifestClusterIT {
         Writer writer = writer(other);
         registerEach(writer, "file-", 0, 50);
         awaitSame(other, again);
-        await().atMost(PATIENCE)
+        await().atMost(TIMEOUT)
                 .until(() -> cluster.node(again).stateMachine(cluster.group()).snapshotIndex() > 0);
         cluster.node(again).stop();
         cluster.start();

@@ -32,7 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Old and new builds in one cluster, and several groups in one server. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
 class ManifestGroupsIT {
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
     Path directory;
@@ -57,7 +57,7 @@ class ManifestGroupsIT {
                 ManifestCluster.properties(20),
                 group -> new ManifestStateMachine(new Manifest(group, build.get()), StateMachineObserver.NONE));
         cluster.start();
-        return await().atMost(PATIENCE).until(() -> cluster.leader(), leader -> leader >= 0);
+        return await().atMost(TIMEOUT).until(() -> cluster.leader(), leader -> leader >= 0);
     }
 
     private Writer writer(int node) {
@@ -77,11 +77,11 @@ class ManifestGroupsIT {
         restartAsBuild(1, old);
         Writer writer = writer((old + 1) % 3);
         commit(writer, register("before"));
-        await().atMost(PATIENCE).until(() -> cluster.manifest(old).count() == 1);
+        await().atMost(TIMEOUT).until(() -> cluster.manifest(old).count() == 1);
 
         writer.enableFormat(2).response().get(60, TimeUnit.SECONDS);
         commit(writer, register("after"));
-        await().atMost(PATIENCE).until(() -> cluster.manifest(old).stopped() != null);
+        await().atMost(TIMEOUT).until(() -> cluster.manifest(old).stopped() != null);
         StoppedBefore reason = cluster.manifest(old).stopped();
         assertThat(reason.neededFormat()).isEqualTo(2);
         assertThat(cluster.manifest(old).appliedIndex()).isLessThan(reason.index());
@@ -93,7 +93,7 @@ class ManifestGroupsIT {
                 .isLessThan(reason.index());
 
         restartAsBuild(2, old);
-        await().atMost(PATIENCE)
+        await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(cluster.manifest(old).count()).isEqualTo(52));
         assertThat(cluster.manifest(old).stopped()).isNull();
         assertThat(cluster.manifest(old).enabledFormat()).isEqualTo(2);
@@ -113,7 +113,7 @@ class ManifestGroupsIT {
         int present = (old + 1) % 3;
         Writer writer = writer(present);
         commit(writer, register("before"));
-        await().atMost(PATIENCE).until(() -> cluster.manifest(old).count() == 1);
+        await().atMost(TIMEOUT).until(() -> cluster.manifest(old).count() == 1);
         cluster.node(old).stop();
         writer.enableFormat(2).response().get(60, TimeUnit.SECONDS);
         long last = cluster.division(present).getRaftLog().getNextIndex();
@@ -124,16 +124,16 @@ class ManifestGroupsIT {
         }
 
         cluster.start();
-        await().atMost(PATIENCE).until(() -> cluster.manifest(old).stopped() != null);
+        await().atMost(TIMEOUT).until(() -> cluster.manifest(old).stopped() != null);
         assertThat(cluster.manifest(old).stopped().neededFormat()).isEqualTo(2);
         assertThat(cluster.node(old).server().getLifeCycleState().isRunning()).isTrue();
         // The old build also starts with this snapshot on its disk.
         restartAsBuild(1, old);
-        await().atMost(PATIENCE).until(() -> cluster.manifest(old).stopped() != null);
+        await().atMost(TIMEOUT).until(() -> cluster.manifest(old).stopped() != null);
 
         restartAsBuild(2, old);
         int files = more + 1;
-        await().atMost(PATIENCE)
+        await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(cluster.manifest(old).count()).isEqualTo(files));
     }
 
@@ -152,7 +152,7 @@ class ManifestGroupsIT {
             int second = (first + 1) % 3;
             client.handOver(NodeId.of(cluster.node(second).peer().getId().toString()));
 
-            await().atMost(PATIENCE).until(() -> cluster.leader() == second);
+            await().atMost(TIMEOUT).until(() -> cluster.leader() == second);
         }
         commit(writer(first), register("after"));
     }
@@ -205,7 +205,7 @@ class ManifestGroupsIT {
                             .remove(group.getGroupId(), true, false)
                             .isSuccess())
                     .isTrue();
-            await().atMost(PATIENCE).until(() -> !its.isSettled());
+            await().atMost(TIMEOUT).until(() -> !its.isSettled());
             assertThat(cluster.manifest(0).count()).isEqualTo(1);
         }
     }

@@ -56,7 +56,7 @@ public final class MemberProcess {
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                     .start();
             // Without a usable archive, a JVM is only slower.
-            dump.waitFor(SnapshotCluster.PATIENCE.toSeconds(), TimeUnit.SECONDS);
+            dump.waitFor(SnapshotCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
             dump.destroyForcibly();
         }
         return java(classPath, "-XX:SharedArchiveFile=" + archive);
@@ -109,7 +109,7 @@ public final class MemberProcess {
         System.out.println("started");
         if (last.matches("\\d+")) {
             long begun = System.nanoTime();
-            while (!member.needsSnapshot(group) && System.nanoTime() - begun < SnapshotCluster.PATIENCE.toNanos()) {
+            while (!member.needsSnapshot(group) && System.nanoTime() - begun < SnapshotCluster.TIMEOUT.toNanos()) {
                 Thread.sleep(10);
             }
             Thread.sleep(Long.parseLong(last));

@@ -39,7 +39,7 @@ final class NumberWriter implements AutoCloseable {
     }
 
     synchronized void write(int count) {
-        long until = System.nanoTime() + SnapshotCluster.PATIENCE.toNanos();
+        long until = System.nanoTime() + SnapshotCluster.TIMEOUT.toNanos();
         for (int i = 0; i < count; i++) {
             long next = acknowledged + 1;
             while (!send(next)) {
@@ -82,7 +82,7 @@ final class NumberWriter implements AutoCloseable {
     void endWriting() throws InterruptedException {
         writing = false;
         if (background != null) {
-            background.join(SnapshotCluster.PATIENCE.toMillis());
+            background.join(SnapshotCluster.TIMEOUT.toMillis());
             if (background.isAlive()) {
                 throw new IllegalStateException("The writer waits for " + (acknowledged + 1));
             }

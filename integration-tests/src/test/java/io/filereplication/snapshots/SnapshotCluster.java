@@ -38,7 +38,7 @@ import org.awaitility.core.ConditionTimeoutException;
  * snapshot. Not thread-safe.
  */
 final class SnapshotCluster implements AutoCloseable {
-    static final Duration PATIENCE = Duration.ofSeconds(60);
+    static final Duration TIMEOUT = Duration.ofSeconds(60);
     static final int SNAPSHOT_EVERY = 30;
     static final int SLOW_BYTES = 3_000_000;
 
@@ -233,7 +233,7 @@ final class SnapshotCluster implements AutoCloseable {
     long takeSnapshot(SnapshotMember member) throws IOException {
         RaftClientReply reply = writer().client()
                 .getSnapshotManagementApi(member.peer().getId())
-                .create(true, PATIENCE.toMillis());
+                .create(true, TIMEOUT.toMillis());
         assertThat(reply.isSuccess()).as("%s", reply.getException()).isTrue();
         SnapshotInfo taken = member.stateMachine(id()).getLatestSnapshot();
         return taken.getIndex();
@@ -288,13 +288,13 @@ final class SnapshotCluster implements AutoCloseable {
     void await(String what, Callable<Boolean> condition) {
         try {
             Awaitility.await(what)
-                    .atMost(PATIENCE)
+                    .atMost(TIMEOUT)
                     .pollInterval(Duration.ofMillis(20))
                     .pollInSameThread()
                     .ignoreExceptionsMatching(e -> e instanceof IllegalStateException || e instanceof IOException)
                     .until(condition);
         } catch (ConditionTimeoutException e) {
-            throw new AssertionError("Not in " + PATIENCE.toSeconds() + " s: " + what + "\n" + describe(), e);
+            throw new AssertionError("Not in " + TIMEOUT.toSeconds() + " s: " + what + "\n" + describe(), e);
         }
     }
 

@@ -36,7 +36,7 @@ public class CountingDisk implements Disk {
 
     @Override
     public @Nullable Seen stat(String name) throws StorageException {
-        counted("look");
+        counted("stat");
         return disk.stat(name);
     }
 

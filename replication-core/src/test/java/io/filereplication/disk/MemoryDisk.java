@@ -686,7 +686,7 @@ public final class MemoryDisk implements Disk {
 
     @Override
     public synchronized @Nullable Seen stat(String name) throws StorageException {
-        question("look " + name);
+        question("stat " + name);
         Node node = names.get(name);
         return node == null ? null : new Seen(node.isDirectory ? Kind.DIRECTORY : Kind.FILE, node.stamp());
     }

@@ -33,7 +33,7 @@ class WriteQuorumTest {
     private static final NodeId B = NodeId.of("b");
     private static final NodeId C = NodeId.of("c");
     private static final NodeId LISTENER = NodeId.of("l");
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final int MIB = 1 << 20;
 
     private final ManualScheduler time = new ManualScheduler();
@@ -51,7 +51,7 @@ class WriteQuorumTest {
             this::ask,
             new PeerHealth(time),
             time,
-            PATIENCE,
+            TIMEOUT,
             NodeLog.of(SELF, GroupId.of("00000000-0000-0000-0000-000000000001"), time));
 
     private final class Group implements Membership {
@@ -163,7 +163,7 @@ class WriteQuorumTest {
         long[] received = {0};
         says.put(B, () -> HoldAnswer.fetching(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
-        time.advance(PATIENCE.multipliedBy(3));
+        time.advance(TIMEOUT.multipliedBy(3));
         assertThat(held).isNotDone();
         hasRound(B, manifest.round());
         time.advance(Duration.ofSeconds(2));
@@ -179,7 +179,7 @@ class WriteQuorumTest {
         CompletableFuture<Long> first = put(2 * MIB);
         waiting.add(file(3 * MIB));
         CompletableFuture<Long> second = put(3 * MIB);
-        time.advance(PATIENCE.multipliedBy(3));
+        time.advance(TIMEOUT.multipliedBy(3));
         says.put(B, () -> HoldAnswer.fetching(0));
         waiting.clear();
         time.advance(Duration.ofSeconds(2));
@@ -189,7 +189,7 @@ class WriteQuorumTest {
         hasRound(B, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(first).isCompleted();
-        time.advance(PATIENCE.multipliedBy(2));
+        time.advance(TIMEOUT.multipliedBy(2));
         assertThat(second).isCompletedExceptionally();
         assertThat(put(3 * MIB)).isNotDone();
     }
@@ -213,7 +213,7 @@ class WriteQuorumTest {
     void aBusyVoterMayBeCatchingUp() {
         says.put(B, () -> HoldAnswer.BUSY);
         CompletableFuture<Long> held = put(10);
-        time.advance(PATIENCE.multipliedBy(2));
+        time.advance(TIMEOUT.multipliedBy(2));
         assertThat(held)
                 .failsWithin(Duration.ZERO)
                 .withThrowableThat()
@@ -223,9 +223,9 @@ class WriteQuorumTest {
     @Test
     void failsWhenTooFewVotersHaveMadeProgressForLong() {
         CompletableFuture<Long> held = put(10);
-        time.advance(PATIENCE.dividedBy(2));
+        time.advance(TIMEOUT.dividedBy(2));
         assertThat(held).isNotDone();
-        time.advance(PATIENCE);
+        time.advance(TIMEOUT);
         assertThat(held)
                 .isCompletedExceptionally()
                 .failsWithin(Duration.ZERO)

@@ -466,12 +466,12 @@ class PendingChangesTest {
                 state.paths().keySet().forEach(published::remove);
                 state.files().forEach(file -> published.put(file.path(), file));
                 changes.finished(state);
-                look();
+                observe();
             }
-            look();
+            observe();
         }
 
-        void look() {
+        void observe() {
             List<Integer> seen = new ArrayList<>();
             published.values().forEach(file -> seen.addAll(rows.getOrDefault(file.sha256(), Set.of())));
             for (FilePath path : published.keySet()) {

@@ -161,16 +161,16 @@ final class Checks {
 
     /** The disturbance itself has placed or taken away a file. */
     void spoiled(SimulatedNode node, FilePath path) {
-        look(node, path);
+        observe(node, path);
     }
 
     /** The disturbance itself has changed bytes that peers may get to see. */
     void rotted(SimulatedNode node, FilePath path) {
         anythingRotted = true;
-        look(node, path);
+        observe(node, path);
     }
 
-    private byte @Nullable [] look(SimulatedNode node, FilePath path) {
+    private byte @Nullable [] observe(SimulatedNode node, FilePath path) {
         byte[] bytes = node.disk().bytes(path.value());
         if (bytes == null) {
             seen(node).names.remove(path);
@@ -184,7 +184,7 @@ final class Checks {
     /** The store has changed what the path shows, or has done the same once more. */
     void nameChanged(SimulatedNode node, FilePath path) {
         byte[] before = seen(node).names.get(path);
-        byte[] after = look(node, path);
+        byte[] after = observe(node, path);
         if (Arrays.equals(before, after)) {
             return;
         }

@@ -223,8 +223,8 @@ final class Disturbance {
         }
         faults.felt(FaultKind.PULLING_PAUSED, node);
         if (faults.below(3) == 0) {
-            Duration patience = Duration.ofNanos(faults.between(0, 5 * SECOND));
-            kernel.spawn(node.process(), "drain", () -> life.drain(patience));
+            Duration timeout = Duration.ofNanos(faults.between(0, 5 * SECOND));
+            kernel.spawn(node.process(), "drain", () -> life.drain(timeout));
         } else {
             life.pause();
         }

@@ -17,7 +17,7 @@ final class Ending {
     /** Longer than a scan and two rounds take. */
     private static final long RESTART_AFTER_SECONDS = 200;
     /** A simulation that looks for another violation gives up after this, because a cluster without rest takes long to simulate. */
-    private static final long PATIENCE_WITH_OTHERS_SECONDS = 60;
+    private static final long OTHER_BUG_TIMEOUT_SECONDS = 60;
     /** Of so many simulations one loses, in the end, every copy of a file. */
     private static final int ONE_LOSES_EVERYTHING = 6;
 
@@ -31,14 +31,14 @@ final class Ending {
     private final World world;
     private final Kernel kernel;
     private final Wanted wanted;
-    private final long patienceSeconds;
+    private final long timeoutSeconds;
 
-    /** An ending in which nothing may take longer than {@code patienceSeconds}. */
-    Ending(World world, Wanted wanted, long patienceSeconds) {
+    /** An ending in which nothing may take longer than {@code timeoutSeconds}. */
+    Ending(World world, Wanted wanted, long timeoutSeconds) {
         this.world = world;
         this.kernel = world.kernel();
         this.wanted = wanted;
-        this.patienceSeconds = patienceSeconds;
+        this.timeoutSeconds = timeoutSeconds;
     }
 
     void run() {
@@ -93,10 +93,10 @@ final class Ending {
         return await(world.checks()::unrest);
     }
 
-    /** Waits until nothing is wrong any more, and returns what still is after {@link #patienceSeconds}. */
+    /** Waits until nothing is wrong any more, and returns what still is after {@link #timeoutSeconds}. */
     private @Nullable String await(Supplier<@Nullable String> wrong) {
         String unrest = "";
-        for (long second = 0; second < patienceSeconds && unrest != null; second++) {
+        for (long second = 0; second < timeoutSeconds && unrest != null; second++) {
             kernel.pause(SECOND);
             world.network().mendAll();
             world.nodes().forEach(node -> {
@@ -121,7 +121,7 @@ final class Ending {
     }
 
     private boolean isHopeless(long second, String unrest) {
-        return second >= PATIENCE_WITH_OTHERS_SECONDS && wanted.isNot(RESTLESS + unrest);
+        return second >= OTHER_BUG_TIMEOUT_SECONDS && wanted.isNot(RESTLESS + unrest);
     }
 
     private static void restart(SimulatedNode node) {
@@ -162,7 +162,7 @@ final class Ending {
         }
         for (long second = 0; !isSettled(entry); second++) {
             String unrest = "every copy of " + entry + " is bad, and not everybody says that nobody has it";
-            if (second == patienceSeconds || isHopeless(second, unrest)) {
+            if (second == timeoutSeconds || isHopeless(second, unrest)) {
                 return unrest;
             }
             kernel.pause(SECOND);

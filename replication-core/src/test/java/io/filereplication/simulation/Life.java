@@ -62,7 +62,7 @@ final class Life {
     /** So many fetches for other members are seldom exceeded. */
     private static final int HOLDING = 3;
 
-    private static final Duration HOLD_PATIENCE = Duration.ofSeconds(20);
+    private static final Duration HOLD_TIMEOUT = Duration.ofSeconds(20);
     private static final long NOT_HELD = -1;
     private static final long OPENING_TIMEOUT_NANOS = 3_000_000_000L;
     /** Beyond what disks that are slow and machines that stand still take from it. */
@@ -161,7 +161,7 @@ final class Life {
         }
         SplittableRandom random = new SplittableRandom(world.faults().between(0, Long.MAX_VALUE - 1));
         VirtualLock names = scheduler.locks().get(locks);
-        names.whenFree(() -> world.readers().look(node));
+        names.whenFree(() -> world.readers().observe(node));
         switching = names;
         store = opened;
         files = world.variant().files(new WatchedFiles(node, opened), node);
@@ -251,7 +251,7 @@ final class Life {
                 watched.watchingPeers(real),
                 health,
                 scheduler,
-                HOLD_PATIENCE,
+                HOLD_TIMEOUT,
                 NodeLog.of(node.id(), GROUP, scheduler));
         PullerPeers peers = new PullerPeers(
                 watched,

@@ -102,7 +102,7 @@ final class Readers {
         return changed.isEmpty();
     }
 
-    void look(SimulatedNode node) {
+    void observe(SimulatedNode node) {
         Reader reader = reader(node);
         Life life = node.life();
         Puller puller = life == null ? null : life.puller();

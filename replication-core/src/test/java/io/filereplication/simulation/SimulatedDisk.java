@@ -124,7 +124,7 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public @Nullable Seen stat(String name) throws StorageException {
-        return read("look", name, () -> disk.stat(name));
+        return read("stat", name, () -> disk.stat(name));
     }
 
     @Override

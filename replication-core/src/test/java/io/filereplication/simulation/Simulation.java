@@ -10,9 +10,9 @@ import java.util.SplittableRandom;
 final class Simulation {
     private static final int LEAST_ACTIONS = 40;
     private static final int MAX_ACTIONS = 80;
-    private static final long PATIENCE_SECONDS = 600;
+    private static final long TIMEOUT_SECONDS = 600;
     /** Enough for a healthy cluster, and half as long to simulate. */
-    private static final long PATIENCE_FOR_KNOWN_BUGS_SECONDS = 300;
+    private static final long KNOWN_BUG_TIMEOUT_SECONDS = 300;
 
     /**
      * What came of it.
@@ -44,12 +44,12 @@ final class Simulation {
         int actions = LEAST_ACTIONS + random.nextInt(MAX_ACTIONS - LEAST_ACTIONS);
         Kernel kernel = new Kernel(random.nextLong(), switchPermille, pool, trace);
         World world = new World(kernel, random.nextLong(), nodes, variant, wanted);
-        long patience = wanted.complaint() == null ? PATIENCE_SECONDS : PATIENCE_FOR_KNOWN_BUGS_SECONDS;
+        long timeout = wanted.complaint() == null ? TIMEOUT_SECONDS : KNOWN_BUG_TIMEOUT_SECONDS;
         Disturbance disturbance = new Disturbance(world, actions);
         try (Rotation rotation = world.rotation()) {
             kernel.run(() -> {
                 disturbance.run();
-                new Ending(world, wanted, patience).run();
+                new Ending(world, wanted, timeout).run();
             });
         }
         List<String> violations = new ArrayList<>(world.checks().violations());

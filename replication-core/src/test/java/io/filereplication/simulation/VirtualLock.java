@@ -18,9 +18,9 @@ final class VirtualLock implements Lock {
         this.kernel = kernel;
     }
 
-    /** {@code look} is called whenever nobody holds it any more. */
-    void whenFree(Runnable look) {
-        whenFree = look;
+    /** {@code observer} is called whenever nobody holds it any more. */
+    void whenFree(Runnable observer) {
+        whenFree = observer;
     }
 
     /** Whether the task that runs now holds it. */

@@ -79,7 +79,7 @@ final class StoreStartTest {
                     Duration.ofNanos(took).toMillis(),
                     Duration.ofNanos(cpu).toMillis());
 
-            assertThat(disk.count("look")).isZero();
+            assertThat(disk.count("stat")).isZero();
             assertThat(disk.count("read"))
                     .as("the journal, and its end a second time")
                     .isEqualTo(2);

@@ -19,7 +19,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** A question for snapshots and its answer have exactly one valid encoding. Others are refused, even with a valid tag. */
 class SnapshotCodecTest {
     private static final SessionId ID = new SessionId(5, 6);
-    private static final List<SnapshotOffer> MOST =
+    private static final List<SnapshotOffer> MAX_OFFERS =
             LongStream.range(0, 16).mapToObj(SnapshotCodecTest::offer).toList();
 
     private static SnapshotOffer offer(long index) {
@@ -46,7 +46,7 @@ class SnapshotCodecTest {
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 16})
     void anAnswerArrivesWithAllOffers(int offers) throws WireException {
-        List<SnapshotOffer> sent = MOST.subList(0, offers);
+        List<SnapshotOffer> sent = MAX_OFFERS.subList(0, offers);
         ClientSession.Request request = question();
         assertThat(Wired.read(request.response(), List.of(Wired.copy(sealer().offered(sent)))))
                 .containsExactly(new ResponseMessage.Offered(sent));
@@ -100,7 +100,7 @@ class SnapshotCodecTest {
     @ParameterizedTest(name = "{0}")
     @MethodSource("senselessAnswers")
     void anAnswerThatMakesNoSenseIsRefused(String name, Edit edit) {
-        byte[] honest = Wired.copy(sealer().offered(MOST.subList(0, 2)));
+        byte[] honest = Wired.copy(sealer().offered(MAX_OFFERS.subList(0, 2)));
         byte[] edited = edit.of(Arrays.copyOf(honest, honest.length - Protocol.TAG_BYTES));
         byte[] authentic = Wired.tagged(MessageKind.OFFERED, edited);
 
@@ -110,7 +110,7 @@ class SnapshotCodecTest {
 
     @Test
     void everyFlippedBitOfAnAnswerIsRefused() {
-        byte[] honest = Wired.copy(sealer().offered(MOST.subList(0, 2)));
+        byte[] honest = Wired.copy(sealer().offered(MAX_OFFERS.subList(0, 2)));
         for (int bit = 0; bit < honest.length * 8; bit++) {
             byte[] flipped = honest.clone();
             flipped[bit / 8] ^= (byte) (1 << bit % 8);
@@ -122,7 +122,7 @@ class SnapshotCodecTest {
     /** Otherwise a server could end a transfer with such a message. */
     @Test
     void offersAnswerNoOtherRequest() {
-        byte[] offers = Wired.copy(sealer().offered(MOST));
+        byte[] offers = Wired.copy(sealer().offered(MAX_OFFERS));
         ResponseReader ofBytes = Wired.reader(1, Wired.TWO_FILES);
         assertThatThrownBy(() -> Wired.read(ofBytes, List.of(offers))).is(Wired.ofKind(Kind.MALFORMED));
     }
