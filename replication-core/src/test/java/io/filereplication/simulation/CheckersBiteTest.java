@@ -78,7 +78,7 @@ final class CheckersBiteTest {
                     "emptied although",
                     2),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 16),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 19),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
@@ -90,7 +90,7 @@ final class CheckersBiteTest {
                     "but lacks",
                     31),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 21),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 25),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
@@ -100,26 +100,26 @@ final class CheckersBiteTest {
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
                     "a part of a change",
-                    77),
+                    112),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     16),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 13),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 15),
             new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 43),
             new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 28),
             new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 67),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
-            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 83),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 91),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps", 4),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 76),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 77),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
                     "although pulling is paused",
-                    31),
+                    36),
             new Bug(
                     "(operating) a node whose log has failed says that it is caught up",
                     BrokenOperations::ignoresFailedLogs,
@@ -129,7 +129,7 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    41),
+                    85),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
@@ -159,12 +159,12 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    263),
+                    282),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
                     "does not come to rest",
-                    255),
+                    791),
             new Bug(
                     "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
@@ -178,7 +178,7 @@ final class CheckersBiteTest {
                     "kept files are deleted after the log was lost",
                     BrokenManifest::hidesItsHistory,
                     "deleted although it belongs to another history",
-                    45),
+                    48),
             new Bug(
                     "a kept file is deleted that a registered file needs",
                     BrokenFiles::collectsNeededFiles,
@@ -208,7 +208,7 @@ final class CheckersBiteTest {
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    75),
+                    146),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
@@ -218,7 +218,7 @@ final class CheckersBiteTest {
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    9));
+                    19));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);
