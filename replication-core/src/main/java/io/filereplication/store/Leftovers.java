@@ -4,10 +4,13 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.disk.Disk.Seen;
 import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.Collection;
+import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import org.jspecify.annotations.Nullable;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Deleted entries whose files an earlier process may have published although the journal does not list them, because the journal was lost or
@@ -23,7 +26,10 @@ final class Leftovers {
 
     private final long journaledIndex;
     private final Instant started;
-    private final Map<FilePath, FileEntry> entries = new ConcurrentHashMap<>();
+    /** A path may be deleted several times, and the disk can have any of these versions. Newest first. */
+    private final Map<FilePath, Deque<FileEntry>> entries = new ConcurrentHashMap<>();
+
+    private final AtomicInteger size = new AtomicInteger();
 
     /** {@code journaledIndex} is the journal's applied index at the time {@code started}. */
     Leftovers(long journaledIndex, Instant started) {
@@ -33,8 +39,13 @@ final class Leftovers {
 
     /** Notes a deleted entry that the journal does not list. The delete follows the log entry {@code appliedIndex}. */
     void add(FileEntry deleted, long appliedIndex) {
-        if (appliedIndex >= journaledIndex && entries.size() < MAX_ENTRIES) {
-            entries.putIfAbsent(deleted.path(), deleted);
+        if (appliedIndex >= journaledIndex && size.get() < MAX_ENTRIES) {
+            size.incrementAndGet();
+            entries.compute(deleted.path(), (path, known) -> {
+                Deque<FileEntry> versions = known == null ? new ArrayDeque<>(1) : known;
+                versions.addFirst(deleted);
+                return versions;
+            });
         }
     }
 
@@ -42,16 +53,19 @@ final class Leftovers {
         return List.copyOf(entries.keySet());
     }
 
-    /** Returns the deleted entry of this path, or null, and forgets it. */
-    @Nullable
-    FileEntry take(FilePath path) {
-        return entries.remove(path);
+    /** Returns the deleted entries of this path, and forgets them. */
+    Collection<FileEntry> take(FilePath path) {
+        Deque<FileEntry> versions = entries.remove(path);
+        if (versions == null) {
+            return List.of();
+        }
+        size.addAndGet(-versions.size());
+        return versions;
     }
 
     /** Returns true if only a hash can tell {@code seen} from the file of {@code deleted}. */
-    boolean mayBe(FileEntry deleted, @Nullable Seen seen) {
-        return seen != null
-                && seen.isFile()
+    boolean mayBe(FileEntry deleted, Seen seen) {
+        return seen.isFile()
                 && seen.stamp().sizeBytes() == deleted.sizeBytes()
                 && Instant.EPOCH.plusNanos(seen.stamp().modifiedNanos()).isBefore(started);
     }

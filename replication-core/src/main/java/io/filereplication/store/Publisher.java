@@ -12,9 +12,11 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Changed;
 import io.filereplication.store.LocalFiles.Outcome;
+import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -265,12 +267,21 @@ final class Publisher {
     /** Brings the journal up to date about a path that is to lose its file. May hash the file. */
     private void identify(FilePath path) throws StorageException, InterruptedException {
         contents.recognise(journal.get(path));
-        FileEntry deleted = leftovers.take(path);
-        if (deleted != null && manifest.get(path) == null && journal.trusts(manifest)) {
-            PublishedFile known = journal.get(path);
-            Seen seen = contents.stat(path, known);
-            if (leftovers.mayBe(deleted, seen) && (known == null || !known.isStill(seen))) {
-                var unused = contents.verify(deleted, 0);
+        Collection<FileEntry> versions = leftovers.take(path);
+        if (versions.isEmpty() || manifest.get(path) != null || !journal.trusts(manifest)) {
+            return;
+        }
+        PublishedFile known = journal.get(path);
+        Seen seen = contents.stat(path, known);
+        if (seen == null || (known != null && known.isStill(seen))) {
+            return;
+        }
+        for (FileEntry deleted : versions) {
+            // The first hash tells which version can match.
+            if (leftovers.mayBe(deleted, seen)
+                    && !foreign.isOther(path, deleted.sha256(), seen.stamp())
+                    && contents.verify(deleted, 0) == Presence.HERE) {
+                return;
             }
         }
     }

@@ -15,6 +15,8 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A deleted file loses its path although the journal and the disk disagree. The files of other programs stay. */
 class PullerLeftoversTest {
@@ -101,6 +103,21 @@ class PullerLeftoversTest {
         delete();
         catchUp();
         assertDeleted(newer);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theJournalIsLostAndThePathIsDeletedTwice(boolean hasSecondVersion) {
+        MemoryDisk disk = withoutJournal();
+        if (hasSecondVersion) {
+            disk.place(PATH, NEW);
+        }
+        restart(disk, 0, entry);
+        delete();
+        FileEntry second = node.manifest.register(PATH, NEW, A);
+        delete();
+        catchUp();
+        assertDeleted(hasSecondVersion ? second : entry);
     }
 
     @Test
