@@ -56,6 +56,19 @@ final class LogReplacement {
         return Files.exists(staged.resolve(META)) && !Files.exists(current.resolve(META));
     }
 
+    /** Returns true if a replacement has left files behind, before or after its commit. */
+    boolean hasStagedFiles() {
+        return Files.exists(staged);
+    }
+
+    /** Deletes the staged files unless they are committed. Otherwise a later loss of {@code raft-meta} would look like their commit. */
+    void discard() throws IOException {
+        if (hasStagedFiles() && !isUnfinished()) {
+            FileUtils.deleteFully(staged);
+            DurableFiles.LOCAL.sync(current);
+        }
+    }
+
     /** The directory that gets the old log, if the new one begins at {@code index}. */
     Path aside(long index) {
         return directory.resolve("before-recovery-" + index);
@@ -70,7 +83,7 @@ final class LogReplacement {
 
     /** Deletes the files of a {@link #commit} that failed before its last step. */
     void abort(long index) throws IOException {
-        FileUtils.deleteFully(staged);
+        discard();
         Files.deleteIfExists(aside(index).resolve(CURRENT));
         Files.deleteIfExists(aside(index));
     }

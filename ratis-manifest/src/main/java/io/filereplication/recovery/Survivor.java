@@ -92,10 +92,13 @@ public final class Survivor implements AutoCloseable {
             List<String> warnings,
             @Nullable Path oldLog) {}
 
-    /** Completes a recovery that was interrupted after its commit. Otherwise does nothing. */
+    /** Completes a recovery that was interrupted after its commit, and discards one that was interrupted before. */
     public void finishInterrupted() throws IOException {
-        if (replacement.isUnfinished()) {
+        if (replacement.hasStagedFiles()) {
             lock();
+            replacement.discard();
+        }
+        if (replacement.isUnfinished()) {
             requireOwner();
             try {
                 replacement.finish(this::trust);
@@ -116,9 +119,12 @@ public final class Survivor implements AutoCloseable {
             throw new IOException("A recovery of " + directory
                     + " was interrupted: start the node or repeat the command with --force, which completes it");
         }
-        finishInterrupted();
         try {
-            Findings findings = examine(filter, maxEntry, force && oldLog == null, oldLog);
+            if (!force) {
+                return examine(filter, maxEntry, false, null);
+            }
+            finishInterrupted();
+            Findings findings = examine(filter, maxEntry, oldLog == null, oldLog);
             finishInterrupted();
             return findings;
         } catch (StorageException e) {
@@ -197,7 +203,7 @@ public final class Survivor implements AutoCloseable {
         }
         return new IOException(
                 "Cannot recover " + directory + ": " + Reasons.of(cause)
-                        + ". The old log is unchanged. Make sure that this" + " directory and " + storageRoot
+                        + ". The old log is unchanged. Make sure that this directory and " + storageRoot
                         + " are writable and have free space, then repeat the command",
                 cause);
     }

@@ -288,6 +288,24 @@ class RecoveryTest {
         assertThat(members).startsWith(3).endsWith(1);
     }
 
+    /** The staged log has the files of its time. Completing the recovery would delete all later ones. */
+    @Test
+    void anAbandonedRecoveryIsNotCompletedAfterTheLossOfRaftMeta() throws IOException {
+        RecoveryReport old = n1().previewRecovery();
+        Path staged = logOf(home).resolve("current/recovery");
+        for (int steps = 1; !Files.exists(staged.resolve("raft-meta")); steps++) {
+            assertThat(crashesAfter(steps)).isTrue();
+        }
+        assertThat(n1().previewRecovery().history()).isEqualTo(old.history());
+        assertThat(staged).as("a preview changes nothing").exists();
+        n1().build().close();
+
+        Files.delete(logOf(home).resolve("current/raft-meta"));
+        n1().build().close();
+
+        assertThat(n1().previewRecovery().history()).isEqualTo(old.history());
+    }
+
     @Test
     void aRepeatedRecoveryCompletesTheInterruptedOneAndNamesTheOldLog() throws IOException {
         long lastIndex = n1().previewRecovery().lastIndex();
