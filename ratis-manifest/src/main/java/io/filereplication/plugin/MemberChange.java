@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Adds members to a group or removes them, one at a time, and keeps every registered file safe: after the loss of any minority of
- * the new voters, a copy remains.
+ * the new voters, a copy remains. If filters allow a file fewer copies than that needs, the file keeps the copies that it has.
  *
  * <pre>{@code
  * group.changeMembers().add(peer, Duration.ofMinutes(1));

@@ -205,7 +205,6 @@ class DamagedLogNodeTest {
         await().atMost(LIMIT).until(() -> !nodes.containsKey(3) || problems(3).isEmpty());
     }
 
-    /** The leader still believes that n3 has all entries. */
     @Test
     void aRaftDirectoryThatCannotBeLoadedFailsTheStartWithAnIoException() throws Exception {
         stop(3);
@@ -214,6 +213,7 @@ class DamagedLogNodeTest {
         assertThatThrownBy(() -> start(3)).isInstanceOf(IOException.class).hasMessageContaining("log_inprogress_0");
     }
 
+    /** The leader still believes that n3 has all entries. */
     @Test
     void aDamagedNodeCatchesUpWithARunningGroupAndVotesAgain() throws Exception {
         copyThird();
