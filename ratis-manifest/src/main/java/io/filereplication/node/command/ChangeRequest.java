@@ -118,7 +118,7 @@ final class ChangeRequest {
         for (ByteString path : damaged) {
             conversation.finding(path, "damaged");
         }
-        Requests.entries(entries, conversation);
+        conversation.entries(entries);
         boolean areAllFound = damaged.isEmpty() && there.size() == deletes.size() && restored.size() == restores.size();
         return Conversation.done(areAllFound ? ExitCode.OK : ExitCode.NOT_FOUND, Map.of());
     }

@@ -86,7 +86,11 @@ public final class ControlServer implements AutoCloseable {
     public static ControlServer listen(Path path, Requests requests) throws CommandFailure, IOException {
         Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
         String name = requests + ": control socket " + path;
-        return listen(path, name, scheduler, connection -> new Conversation(connection, scheduler).serve(requests));
+        return listen(
+                path,
+                name,
+                scheduler,
+                connection -> new Conversation(connection, scheduler).serve(requests.toString(), requests::execute));
     }
 
     /**

@@ -1,11 +1,17 @@
 package io.filereplication.node.command;
 
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedFilesProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.EntriesProto;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
 import io.filereplication.node.control.proto.ControlProtocol.ProgressProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
@@ -17,6 +23,7 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.nio.channels.SocketChannel;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
@@ -32,6 +39,8 @@ final class Conversation {
     /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
     private static final Duration STALL_TIMEOUT = Duration.ofMinutes(5);
 
+    private static final int ENTRIES_AT_ONCE = 250;
+
     private final SocketChannel connection;
     private final MessageChannel channel;
     private final Scheduler scheduler;
@@ -42,8 +51,16 @@ final class Conversation {
         this.scheduler = scheduler;
     }
 
-    /** Handles one request after another, until a request fails or the command closes the connection. */
-    void serve(Requests requests) throws IOException {
+    /** Executes the requests of a conversation. */
+    @FunctionalInterface
+    interface Handler {
+        /** Sends all replies through {@code conversation}, except the last one, which is returned. */
+        DoneProto execute(RequestProto request, Conversation conversation)
+                throws CommandFailure, DisconnectedException, InterruptedException;
+    }
+
+    /** Handles one request after another, until a request fails or the command closes the connection. {@code node} begins log lines. */
+    void serve(String node, Handler handler) throws IOException {
         Scheduler.Cancellable guard = scheduler.schedule(IDLE_TIMEOUT, this::disconnect);
         try {
             channel.greet();
@@ -56,7 +73,7 @@ final class Conversation {
                 return;
             }
             try {
-                DoneProto done = requests.execute(RequestProto.parseFrom(message), this);
+                DoneProto done = handler.execute(RequestProto.parseFrom(message), this);
                 send(ReplyProto.newBuilder().setDone(done).build());
             } catch (InvalidProtocolBufferException e) {
                 send(ControlSocket.failure(
@@ -71,7 +88,7 @@ final class Conversation {
                 Thread.currentThread().interrupt();
                 return;
             } catch (RuntimeException e) {
-                LOG.warn("{}: a command failed", requests, e);
+                LOG.warn("{}: a command failed", node, e);
                 send(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + Reasons.of(e), Failures.trace(e)));
                 return;
             }
@@ -105,6 +122,28 @@ final class Conversation {
             send(reply);
         } catch (IOException e) {
             throw new DisconnectedException(e);
+        }
+    }
+
+    /** Sends {@code entries}, a few hundred per message. */
+    void entries(List<FileEntry> entries) throws DisconnectedException {
+        for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
+            EntriesProto.Builder reply = EntriesProto.newBuilder();
+            entries.subList(from, Math.min(entries.size(), from + ENTRIES_AT_ONCE))
+                    .forEach(entry -> reply.addEntries(ManifestCodec.message(entry)));
+            reply(ReplyProto.newBuilder().setEntries(reply).build());
+        }
+    }
+
+    /** Sends {@code files}, a few hundred per message. */
+    void deleted(List<DeletedFile> files) throws DisconnectedException {
+        for (int from = 0; from < files.size(); from += ENTRIES_AT_ONCE) {
+            DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
+            files.subList(from, Math.min(files.size(), from + ENTRIES_AT_ONCE))
+                    .forEach(file -> reply.addFiles(DeletedFileProto.newBuilder()
+                            .setEntry(ManifestCodec.message(file.entry()))
+                            .setAtMillis(file.at().toEpochMilli())));
+            reply(ReplyProto.newBuilder().setDeleted(reply).build());
         }
     }
 

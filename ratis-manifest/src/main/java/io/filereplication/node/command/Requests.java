@@ -1,18 +1,13 @@
 package io.filereplication.node.command;
 
-import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
-import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
-import io.filereplication.node.control.proto.ControlProtocol.DeletedFilesProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.node.control.proto.ControlProtocol.EntriesProto;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
@@ -34,8 +29,6 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 
 /** Executes the requests of commands on one node. Thread-safe. Blocks until a request is finished. */
 public final class Requests {
-    private static final int ENTRIES_AT_ONCE = 250;
-
     private final FileReplicationNode node;
     private final Path storageRoot;
     private final ChangeRequest change;
@@ -105,36 +98,18 @@ public final class Requests {
             FileEntry entry = node.group()
                     .manifest()
                     .get(FilePath.ofUtf8(request.getPath().toByteArray()));
-            entries(entry == null ? List.of() : List.of(entry), conversation);
+            conversation.entries(entry == null ? List.of() : List.of(entry));
         } else {
             FilePath after = request.getAfter().isEmpty()
                     ? null
                     : FilePath.ofUtf8(request.getAfter().toByteArray());
-            entries(node.group().manifest().page(request.getPrefix(), after, request.getLimit()), conversation);
+            conversation.entries(node.group().manifest().page(request.getPrefix(), after, request.getLimit()));
         }
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
-    /** Sends {@code entries}, a few hundred per message. */
-    static void entries(List<FileEntry> entries, Conversation conversation) throws DisconnectedException {
-        for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
-            EntriesProto.Builder reply = EntriesProto.newBuilder();
-            entries.subList(from, Math.min(entries.size(), from + ENTRIES_AT_ONCE))
-                    .forEach(entry -> reply.addEntries(ManifestCodec.message(entry)));
-            conversation.reply(ReplyProto.newBuilder().setEntries(reply).build());
-        }
-    }
-
     private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
-        List<DeletedFile> files = node.files().deleted(prefix);
-        for (int from = 0; from < files.size(); from += ENTRIES_AT_ONCE) {
-            DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
-            files.subList(from, Math.min(files.size(), from + ENTRIES_AT_ONCE))
-                    .forEach(file -> reply.addFiles(DeletedFileProto.newBuilder()
-                            .setEntry(ManifestCodec.message(file.entry()))
-                            .setAtMillis(file.at().toEpochMilli())));
-            conversation.reply(ReplyProto.newBuilder().setDeleted(reply).build());
-        }
+        conversation.deleted(node.files().deleted(prefix));
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
