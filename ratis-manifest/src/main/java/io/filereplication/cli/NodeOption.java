@@ -1,7 +1,7 @@
 package io.filereplication.cli;
 
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeProperties;
-import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -20,7 +20,7 @@ final class NodeOption {
     @Option(
             names = "--socket",
             paramLabel = "FILE",
-            description = "The node's control socket; default: " + NodeSettings.SOCKET + " in DIR/"
+            description = "The node's control socket; default: " + NodeKeys.SOCKET + " in DIR/"
                     + NodeProperties.FILE_NAME + ", or else DIR/" + ControlSocket.DEFAULT_NAME + ".")
     private @Nullable String socket;
 
@@ -33,11 +33,11 @@ final class NodeOption {
             return SettingText.path(Path.of(""), "--socket", socket);
         }
         String configured = NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME))
-                .getOrDefault(NodeSettings.SOCKET, ControlSocket.DEFAULT_NAME);
+                .getOrDefault(NodeKeys.SOCKET, ControlSocket.DEFAULT_NAME);
         if (configured.isBlank()) {
             throw new CommandFailure(
-                    ExitCode.USAGE, NodeSettings.SOCKET + " is empty: name the control socket with --socket");
+                    ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");
         }
-        return SettingText.path(directory.path, NodeSettings.SOCKET, configured);
+        return SettingText.path(directory.path, NodeKeys.SOCKET, configured);
     }
 }

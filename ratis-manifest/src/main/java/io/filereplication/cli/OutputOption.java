@@ -16,6 +16,9 @@ final class OutputOption {
     boolean verbose;
 
     Progress progress(Streams streams) {
-        return json || quiet ? Progress.NONE : Progress.on(streams);
+        if (json || quiet) {
+            return Progress.NONE;
+        }
+        return streams.terminal() ? new BarProgress(streams.err()) : new LineProgress(streams.err(), System::nanoTime);
     }
 }

@@ -16,9 +16,4 @@ interface Progress extends AutoCloseable {
 
     @Override
     default void close() {}
-
-    /** Returns the progress display that suits {@code streams}. */
-    static Progress on(Streams streams) {
-        return streams.terminal() ? new BarProgress(streams.err()) : new LineProgress(streams.err(), System::nanoTime);
-    }
 }

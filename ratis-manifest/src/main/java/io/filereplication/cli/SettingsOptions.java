@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.config.SettingText;
@@ -28,7 +29,7 @@ final class SettingsOptions {
             names = "--peer",
             paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
             description = "The addresses of a member. Repeat this for each member, this node included ("
-                    + NodeSettings.PEERS + ", with commas). A new group begins with these members.")
+                    + NodeKeys.PEERS + ", with commas). A new group begins with these members.")
     private List<String> peers = new ArrayList<>();
 
     @Option(
@@ -45,10 +46,10 @@ final class SettingsOptions {
     @Option(
             names = "--id",
             paramLabel = "ID",
-            description = "This node's id; default: the member in --peer with the name of this machine ("
-                    + NodeSettings.ID + ").")
+            description = "This node's id; default: the member in --peer with the name of this machine (" + NodeKeys.ID
+                    + ").")
     void id(@Nullable String id) {
-        give(NodeSettings.ID, id);
+        give(NodeKeys.ID, id);
     }
 
     @Option(
@@ -57,9 +58,9 @@ final class SettingsOptions {
             fallbackValue = "true",
             description =
                     "Joins the group if it exists already. If --peer names only this node, it waits for 'member add' ("
-                            + NodeSettings.JOIN + ").")
+                            + NodeKeys.JOIN + ").")
     void join(@Nullable String join) {
-        give(NodeSettings.JOIN, join);
+        give(NodeKeys.JOIN, join);
     }
 
     @Option(
@@ -67,72 +68,72 @@ final class SettingsOptions {
             paramLabel = "HOST[:RAFT_PORT:STREAM_PORT]",
             description =
                     "The address to listen at, if other members use another address, for example behind NAT or in a container; "
-                            + "default: the address in --peer (" + NodeSettings.LISTEN + ").")
+                            + "default: the address in --peer (" + NodeKeys.LISTEN + ").")
     void listen(@Nullable String listen) {
-        give(NodeSettings.LISTEN, listen);
+        give(NodeKeys.LISTEN, listen);
     }
 
     @Option(
             names = "--group",
             paramLabel = "NAME",
-            description = "The group, a UUID or a name; default: " + NodeSettings.DEFAULT_GROUP + " ("
-                    + NodeSettings.GROUP + ").")
+            description = "The group, a UUID or a name; default: " + NodeSettings.DEFAULT_GROUP + " (" + NodeKeys.GROUP
+                    + ").")
     void group(@Nullable String group) {
-        give(NodeSettings.GROUP, group);
+        give(NodeKeys.GROUP, group);
     }
 
     @Option(
             names = "--cluster",
             paramLabel = "NAME",
-            description = "Distinguishes clusters that share a secret (" + NodeSettings.CLUSTER + ").")
+            description = "Distinguishes clusters that share a secret (" + NodeKeys.CLUSTER + ").")
     void cluster(@Nullable String cluster) {
-        give(NodeSettings.CLUSTER, cluster);
+        give(NodeKeys.CLUSTER, cluster);
     }
 
     @Option(
             names = "--files",
             paramLabel = "DIR",
-            description = "The directory for the files; default: DIR/files (" + NodeSettings.FILES + ").")
+            description = "The directory for the files; default: DIR/files (" + NodeKeys.FILES + ").")
     void files(@Nullable String files) {
-        givePath(NodeSettings.FILES, files);
+        givePath(NodeKeys.FILES, files);
     }
 
     @Option(
             names = "--raft",
             paramLabel = "DIR",
-            description = "The directory for the Raft log; default: DIR/raft (" + NodeSettings.RAFT + ").")
+            description = "The directory for the Raft log; default: DIR/raft (" + NodeKeys.RAFT + ").")
     void raft(@Nullable String raft) {
-        givePath(NodeSettings.RAFT, raft);
+        givePath(NodeKeys.RAFT, raft);
     }
 
     @Option(
             names = "--secrets",
             paramLabel = "FILE",
             description = "The cluster's secrets, or '" + NodeSettings.ENVIRONMENT
-                    + "' for $FILEREPLICATION_SECRETS; default: DIR/secret (" + NodeSettings.SECRETS + ").")
+                    + "' for $FILEREPLICATION_SECRETS; default: DIR/secret (" + NodeKeys.SECRETS + ").")
     void secrets(@Nullable String secrets) {
         if (NodeSettings.ENVIRONMENT.equals(secrets)) {
-            give(NodeSettings.SECRETS, secrets);
+            give(NodeKeys.SECRETS, secrets);
         } else {
-            givePath(NodeSettings.SECRETS, secrets);
+            givePath(NodeKeys.SECRETS, secrets);
         }
     }
 
     @Option(
             names = "--socket",
             paramLabel = "FILE",
-            description = "The control socket; default: DIR/control.socket (" + NodeSettings.SOCKET + ").")
+            description = "The control socket; default: DIR/control.socket (" + NodeKeys.SOCKET + ").")
     void socket(@Nullable String socket) {
-        givePath(NodeSettings.SOCKET, socket);
+        givePath(NodeKeys.SOCKET, socket);
     }
 
     @Option(
             names = "--http",
             paramLabel = "HOST:PORT",
             description = "The address for health, readiness and metrics, or '" + NodeSettings.OFF + "'; default: "
-                    + NodeSettings.DEFAULT_HTTP + " (" + NodeSettings.HTTP + ").")
+                    + NodeSettings.DEFAULT_HTTP + " (" + NodeKeys.HTTP + ").")
     void http(@Nullable String http) {
-        give(NodeSettings.HTTP, http);
+        give(NodeKeys.HTTP, http);
     }
 
     /** Stores an option's value. The parser also calls this for missing options, with null. */
@@ -163,7 +164,7 @@ final class SettingsOptions {
                 : NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME));
         values.putAll(NodeProperties.of("-D", others));
         if (!peers.isEmpty()) {
-            values.put(NodeSettings.PEERS, String.join(",", peers));
+            values.put(NodeKeys.PEERS, String.join(",", peers));
         }
         values.putAll(given);
         Path here = Path.of("").toAbsolutePath();

@@ -3,6 +3,7 @@ package io.filereplication.node;
 import io.filereplication.log.Closer;
 import io.filereplication.node.command.ControlServer;
 import io.filereplication.node.command.Requests;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.config.Readers;
 import io.filereplication.node.control.CommandFailure;
@@ -78,11 +79,11 @@ public final class RunningNode implements AutoCloseable {
         } catch (AccessDeniedException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "This user may not read the secrets file " + file + " (" + NodeSettings.SECRETS
+                    "This user may not read the secrets file " + file + " (" + NodeKeys.SECRETS
                             + "): run the node as its owner, or change the owner",
                     e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.USAGE, NodeSettings.SECRETS + " is refused: " + e.getMessage(), e);
+            throw new CommandFailure(ExitCode.USAGE, NodeKeys.SECRETS + " is refused: " + e.getMessage(), e);
         }
     }
 

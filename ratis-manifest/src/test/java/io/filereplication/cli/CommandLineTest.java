@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -71,9 +72,9 @@ class CommandLineTest {
 
     private static Map<String, String> settings() {
         Map<String, String> values = new HashMap<>();
-        values.put(NodeSettings.ID, "n1");
-        values.put(NodeSettings.PEERS, "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next());
-        values.put(NodeSettings.HTTP, "127.0.0.1:" + FreePorts.next());
+        values.put(NodeKeys.ID, "n1");
+        values.put(NodeKeys.PEERS, "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next());
+        values.put(NodeKeys.HTTP, "127.0.0.1:" + FreePorts.next());
         return values;
     }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
@@ -128,15 +129,15 @@ class ReleasedCommandsTest {
         return RunningNode.start(NodeSettings.of(
                 directory,
                 Map.of(
-                        NodeSettings.ID,
+                        NodeKeys.ID,
                         id,
-                        NodeSettings.PEERS,
+                        NodeKeys.PEERS,
                         peers,
-                        NodeSettings.JOIN,
+                        NodeKeys.JOIN,
                         join,
-                        NodeSettings.SECRETS,
+                        NodeKeys.SECRETS,
                         home.resolve("secret").toString(),
-                        NodeSettings.HTTP,
+                        NodeKeys.HTTP,
                         "127.0.0.1:" + FreePorts.next())));
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import java.net.InetAddress;
 import java.nio.channels.FileChannel;
@@ -148,8 +149,7 @@ class StoredDataTest {
 
     private RunningNode start(String id) throws Exception {
         return RunningNode.start(NodeSettings.of(
-                home.resolve(id),
-                Map.of(NodeSettings.ID, id, NodeSettings.PEERS, PEERS, NodeSettings.HTTP, NodeSettings.OFF)));
+                home.resolve(id), Map.of(NodeKeys.ID, id, NodeKeys.PEERS, PEERS, NodeKeys.HTTP, NodeSettings.OFF)));
     }
 
     /** The node has no id in its settings. Its list has the name of this machine in its place. */
@@ -161,7 +161,7 @@ class StoredDataTest {
         String peers = PEERS.replace(listed + "=", machine + "=");
         return RunningNode.start(NodeSettings.of(
                 home.resolve(listed),
-                Map.of(NodeSettings.JOIN, "true", NodeSettings.PEERS, peers, NodeSettings.HTTP, NodeSettings.OFF)));
+                Map.of(NodeKeys.JOIN, "true", NodeKeys.PEERS, peers, NodeKeys.HTTP, NodeSettings.OFF)));
     }
 
     private static List<String> paths(List<JsonObject> entries) {

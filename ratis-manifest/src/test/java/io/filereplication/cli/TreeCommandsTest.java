@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assumptions.assumeThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
@@ -47,11 +48,11 @@ class TreeCommandsTest {
         node = RunningNode.start(NodeSettings.of(
                 home,
                 Map.of(
-                        NodeSettings.ID,
+                        NodeKeys.ID,
                         "n1",
-                        NodeSettings.PEERS,
+                        NodeKeys.PEERS,
                         "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
-                        NodeSettings.HTTP,
+                        NodeKeys.HTTP,
                         NodeSettings.OFF)));
         await("the node is ready")
                 .atMost(TIMEOUT)

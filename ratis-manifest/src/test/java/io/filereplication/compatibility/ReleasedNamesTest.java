@@ -7,6 +7,7 @@ import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
+import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
@@ -40,7 +41,7 @@ class ReleasedNamesTest {
             }
         }
         Map<String, Object> defaults = nodeDefaults();
-        for (Field field : NodeSettings.class.getFields()) {
+        for (Field field : NodeKeys.class.getFields()) {
             if (field.get(null) instanceof String key && key.startsWith("node.")) {
                 settings.add(key + " = " + defaults.getOrDefault(key, NO_DEFAULT));
             }
@@ -51,25 +52,25 @@ class ReleasedNamesTest {
 
     /** The values in a node that has only the settings that it needs. Its directory is {@code /DIR}. */
     private static Map<String, Object> nodeDefaults() throws Exception {
-        NodeSettings settings = NodeSettings.of(
-                Path.of("/DIR"), Map.of(NodeSettings.ID, "n1", NodeSettings.PEERS, "n1=127.0.0.1:6001:6002"));
+        NodeSettings settings =
+                NodeSettings.of(Path.of("/DIR"), Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
         assertThat(settings.http()).isNotNull();
         return Map.of(
-                NodeSettings.GROUP,
+                NodeKeys.GROUP,
                 settings.group().getGroupId().getUuid(),
-                NodeSettings.CLUSTER,
+                NodeKeys.CLUSTER,
                 "'" + settings.cluster() + "'",
-                NodeSettings.JOIN,
+                NodeKeys.JOIN,
                 settings.group().getPeers().isEmpty(),
-                NodeSettings.FILES,
+                NodeKeys.FILES,
                 settings.files(),
-                NodeSettings.RAFT,
+                NodeKeys.RAFT,
                 settings.raft(),
-                NodeSettings.SECRETS,
+                NodeKeys.SECRETS,
                 String.valueOf(settings.secrets()),
-                NodeSettings.SOCKET,
+                NodeKeys.SOCKET,
                 settings.socket(),
-                NodeSettings.HTTP,
+                NodeKeys.HTTP,
                 settings.http().getAddress().getHostAddress() + ":"
                         + settings.http().getPort());
     }

@@ -41,7 +41,7 @@ final class KnownSettings {
 
     /** Returns true if {@code key} may be a setting. Accepts every key of Ratis, because clusters run with keys that Ratis ignores. */
     static boolean has(String key) {
-        return NodeSettings.KNOWN.contains(key) || OF_REPLICATION.containsKey(key) || key.startsWith(RATIS);
+        return NodeKeys.KNOWN.contains(key) || OF_REPLICATION.containsKey(key) || key.startsWith(RATIS);
     }
 
     /** Returns true if Ratis ignores {@code key}. */
@@ -63,7 +63,7 @@ final class KnownSettings {
     static String candidates(String key, String value) {
         if (PORTS.matcher(value).find()) {
             return "a list of members goes on in the next line only after a backslash, or in another line that begins with "
-                    + NodeSettings.PEERS + " =";
+                    + NodeKeys.PEERS + " =";
         }
         if (key.startsWith(REPLICATION)) {
             int part = key.indexOf('.', REPLICATION.length());
@@ -72,7 +72,7 @@ final class KnownSettings {
                     .toList();
             return "known are " + (beside.isEmpty() ? OF_REPLICATION.keySet() : beside);
         }
-        return "known are " + new TreeSet<>(NodeSettings.KNOWN) + ", those of " + REPLICATION + "* and those of Ratis, "
+        return "known are " + new TreeSet<>(NodeKeys.KNOWN) + ", those of " + REPLICATION + "* and those of Ratis, "
                 + RATIS + "*";
     }
 

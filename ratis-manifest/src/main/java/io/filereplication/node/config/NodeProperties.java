@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@value
- * NodeSettings#PEERS} are concatenated. If any other key is repeated, the last value counts, and the log has a warning.
+ * NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts, and the log has a warning.
  */
 public final class NodeProperties {
     /** The default name of the file in a node's directory. */
@@ -83,7 +83,7 @@ public final class NodeProperties {
             Map<String, String> values, String typedKey, String value, String where, Consumer<String> warnings) {
         String key = SettingText.trimmed(typedKey);
         String before = values.put(key, value);
-        if (before != null && key.equals(NodeSettings.PEERS)) {
+        if (before != null && key.equals(NodeKeys.PEERS)) {
             values.put(key, before + "\n" + value);
         } else if (before != null) {
             warnings.accept(key + " is set more than once in " + where + ": only the last value '" + value

@@ -70,25 +70,9 @@ public record NodeSettings(
         @Nullable InetSocketAddress http,
         RaftProperties properties,
         Parameters parameters) {
-    public static final String ID = "node.id";
-    public static final String GROUP = "node.group";
-    public static final String CLUSTER = "node.cluster";
-    public static final String PEERS = "node.peers";
-    public static final String JOIN = "node.join";
-    public static final String LISTEN = "node.listen";
-    public static final String FILES = "node.files";
-    public static final String READERS = "node.files.readers";
-    public static final String RAFT = "node.raft";
-    public static final String SECRETS = "node.secrets";
-    public static final String SOCKET = "node.socket";
-    public static final String HTTP = "node.http";
-    public static final String TLS_KEY = "node.tls.key";
-    public static final String TLS_CERTIFICATE = "node.tls.certificate";
-    public static final String TLS_TRUST = "node.tls.trust";
-
-    /** The value of {@link #SECRETS} that selects the environment variable. */
+    /** The value of {@link NodeKeys#SECRETS} that selects the environment variable. */
     public static final String ENVIRONMENT = "environment";
-    /** The value of {@link #HTTP} that disables the endpoint. */
+    /** The value of {@link NodeKeys#HTTP} that disables the endpoint. */
     public static final String OFF = "off";
 
     public static final String DEFAULT_GROUP = "files";
@@ -102,23 +86,6 @@ public record NodeSettings(
     /** The separator of members. It must follow a port, because ids can contain the same characters. */
     private static final Pattern BETWEEN_PEERS =
             Pattern.compile("(?<=:\\d{1,5}[" + SettingText.QUOTES + "]?)[,;" + SettingText.BLANKS + "]+");
-
-    static final Set<String> KNOWN = Set.of(
-            ID,
-            GROUP,
-            CLUSTER,
-            PEERS,
-            JOIN,
-            LISTEN,
-            FILES,
-            READERS,
-            RAFT,
-            SECRETS,
-            SOCKET,
-            HTTP,
-            TLS_KEY,
-            TLS_CERTIFICATE,
-            TLS_TRUST);
 
     /**
      * Reads the settings from {@code values}. Relative paths are below {@code directory}.
@@ -136,35 +103,37 @@ public record NodeSettings(
     static NodeSettings of(Path directory, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
         RaftProperties properties = properties(values, warnings);
-        String listen = values.get(LISTEN);
+        String listen = values.get(NodeKeys.LISTEN);
         if (listen != null && !listen.isBlank()) {
             listen(listen, properties);
         }
         Path home = directory.toAbsolutePath().normalize();
         List<RaftPeer> peers = peers(values, warnings);
-        RaftGroupId group = groupId(name(values, GROUP, DEFAULT_GROUP, warnings));
-        Path raft = path(home, values, RAFT, "raft", warnings);
+        RaftGroupId group = groupId(name(values, NodeKeys.GROUP, DEFAULT_GROUP, warnings));
+        Path raft = path(home, values, NodeKeys.RAFT, "raft", warnings);
         Path log = raft.resolve(group.getUuid().toString());
-        String id = values.getOrDefault(ID, "");
+        String id = values.getOrDefault(NodeKeys.ID, "");
         boolean hasId = !id.isBlank();
         RaftPeer self = hasId ? self(id, peers) : self(peers, log);
-        boolean joins = joins(values.getOrDefault(JOIN, ""), log, warnings);
+        boolean joins = joins(values.getOrDefault(NodeKeys.JOIN, ""), log, warnings);
         // A node with a new id is not listed. A node that lists only itself would bootstrap a group of one.
         boolean waits = !peers.contains(self) || (joins && peers.size() == 1);
-        String secrets = values.getOrDefault(SECRETS, "secret");
+        String secrets = values.getOrDefault(NodeKeys.SECRETS, "secret");
         return new NodeSettings(
                 self,
                 with(self, peers),
                 waits ? RaftGroup.valueOf(group) : RaftGroup.valueOf(group, peers),
                 joins,
                 hasId,
-                path(home, values, FILES, "files", warnings),
-                Readers.of(values.getOrDefault(READERS, "")),
+                path(home, values, NodeKeys.FILES, "files", warnings),
+                Readers.of(values.getOrDefault(NodeKeys.READERS, "")),
                 raft,
-                SettingText.plain(secrets).equals(ENVIRONMENT) ? null : path(home, values, SECRETS, "secret", warnings),
-                name(values, CLUSTER, "", warnings),
-                path(home, values, SOCKET, ControlSocket.DEFAULT_NAME, warnings),
-                http(values.getOrDefault(HTTP, DEFAULT_HTTP)),
+                SettingText.plain(secrets).equals(ENVIRONMENT)
+                        ? null
+                        : path(home, values, NodeKeys.SECRETS, "secret", warnings),
+                name(values, NodeKeys.CLUSTER, "", warnings),
+                path(home, values, NodeKeys.SOCKET, ControlSocket.DEFAULT_NAME, warnings),
+                http(values.getOrDefault(NodeKeys.HTTP, DEFAULT_HTTP)),
                 properties,
                 tls(home, values, warnings));
     }
@@ -233,7 +202,7 @@ public record NodeSettings(
         if (joins != null) {
             return joins;
         }
-        String message = JOIN + " is '" + text + "': write true or false";
+        String message = NodeKeys.JOIN + " is '" + text + "': write true or false";
         if (!Files.exists(started)) {
             throw new CommandFailure(ExitCode.USAGE, message);
         }
@@ -292,8 +261,8 @@ public record NodeSettings(
         if (listed == null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "A node needs an id: give --id, or set " + ID
-                            + " in the settings. Without one, exactly one member in " + PEERS
+                    "A node needs an id: give --id, or set " + NodeKeys.ID
+                            + " in the settings. Without one, exactly one member in " + NodeKeys.PEERS
                             + " must have the name of this machine, '" + String.join(", ", names)
                             + "', as its host or id. The variable HOSTNAME overrides this name");
         }
@@ -322,18 +291,18 @@ public record NodeSettings(
     /** Returns the members of all lines. */
     private static List<RaftPeer> peers(Map<String, String> values, Consumer<String> warnings) throws CommandFailure {
         Map<String, RaftPeer> peers = new TreeMap<>();
-        for (String line : values.getOrDefault(PEERS, "").split("\n", -1)) {
+        for (String line : values.getOrDefault(NodeKeys.PEERS, "").split("\n", -1)) {
             Map<String, RaftPeer> ofLine = peers(line);
             ofLine.forEach((id, peer) -> {
                 RaftPeer before = peers.put(id, peer);
                 if (before != null && !isAt(before, peer)) {
-                    warnings.accept(PEERS + " has two addresses of " + id + ", and the last line counts: "
+                    warnings.accept(NodeKeys.PEERS + " has two addresses of " + id + ", and the last line counts: "
                             + peer.getAddress() + ", not " + before.getAddress());
                 }
             });
         }
         if (peers.isEmpty()) {
-            throw missing(PEERS, "--peer", "the group's members");
+            throw missing(NodeKeys.PEERS, "--peer", "the group's members");
         }
         return new ArrayList<>(peers.values());
     }
@@ -361,7 +330,7 @@ public record NodeSettings(
 
     /** Sets Ratis's settings for the listen addresses. */
     private static void listen(String text, RaftProperties properties) throws CommandFailure {
-        PeerText.Address address = PeerText.address(LISTEN + " '" + text + "'", text);
+        PeerText.Address address = PeerText.address(NodeKeys.LISTEN + " '" + text + "'", text);
         listen(text, properties, GrpcConfigKeys.Server.HOST_KEY, address.host());
         listen(text, properties, NettyConfigKeys.DataStream.HOST_KEY, address.host());
         Integer raftPort = address.raftPort();
@@ -372,7 +341,7 @@ public record NodeSettings(
         } else if (raftPort != null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:STREAM_PORT");
+                    NodeKeys.LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:STREAM_PORT");
         }
     }
 
@@ -381,7 +350,7 @@ public record NodeSettings(
         if (other != null && !other.equals(value)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    LISTEN + " is '" + text + "', but " + key + " is '" + other + "': set only one of them");
+                    NodeKeys.LISTEN + " is '" + text + "', but " + key + " is '" + other + "': set only one of them");
         }
         properties.set(key, value);
     }
@@ -405,7 +374,7 @@ public record NodeSettings(
         if (port < 0 || port > PeerText.MAX_PORT) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    HTTP + " is '" + text + "': write HOST:PORT, such as " + DEFAULT_HTTP + ", or '" + OFF
+                    NodeKeys.HTTP + " is '" + text + "': write HOST:PORT, such as " + DEFAULT_HTTP + ", or '" + OFF
                             + "' for none");
         }
         try {
@@ -414,7 +383,7 @@ public record NodeSettings(
             // DNS may be unavailable just after a boot, so a restart may help.
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    HTTP + " is '" + text + "', and its host is unknown: correct it, or use an IP address",
+                    NodeKeys.HTTP + " is '" + text + "', and its host is unknown: correct it, or use an IP address",
                     e);
         }
     }
@@ -422,16 +391,16 @@ public record NodeSettings(
     private static Parameters tls(Path home, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
         Parameters parameters = new Parameters();
-        if (Stream.of(TLS_KEY, TLS_CERTIFICATE, TLS_TRUST)
+        if (Stream.of(NodeKeys.TLS_KEY, NodeKeys.TLS_CERTIFICATE, NodeKeys.TLS_TRUST)
                 .allMatch(key -> values.getOrDefault(key, "").isBlank())) {
             return parameters;
         }
-        File key = file(home, values, TLS_KEY, warnings);
-        File certificate = file(home, values, TLS_CERTIFICATE, warnings);
-        File trust = file(home, values, TLS_TRUST, warnings);
+        File key = file(home, values, NodeKeys.TLS_KEY, warnings);
+        File certificate = file(home, values, NodeKeys.TLS_CERTIFICATE, warnings);
+        File trust = file(home, values, NodeKeys.TLS_TRUST, warnings);
         GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig(key, certificate, trust, true));
         TlsConf stream = TlsConf.newBuilder()
-                .setName(values.getOrDefault(ID, ""))
+                .setName(values.getOrDefault(NodeKeys.ID, ""))
                 .setPrivateKey(new TlsConf.PrivateKeyConf(key))
                 .setKeyCertificates(new TlsConf.CertificatesConf(certificate))
                 .setTrustCertificates(new TlsConf.CertificatesConf(trust))

@@ -42,7 +42,7 @@ public enum Readers {
             return valueOf(SettingText.plain(text).toUpperCase(Locale.ROOT));
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(
-                    ExitCode.USAGE, NodeSettings.READERS + " is '" + text + "': write owner, group or everyone", e);
+                    ExitCode.USAGE, NodeKeys.READERS + " is '" + text + "': write owner, group or everyone", e);
         }
     }
 
@@ -52,7 +52,7 @@ public enum Readers {
         if ((umask & needed) != 0) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    NodeSettings.READERS + " is '" + this + "', but the umask " + String.format("%04o", umask)
+                    NodeKeys.READERS + " is '" + this + "', but the umask " + String.format("%04o", umask)
                             + " hides new files from them: run 'umask 0022' first, or set UMask=0022 in the service manager");
         }
         Set<PosixFilePermission> wanted = PosixFilePermissions.fromString(mode);
@@ -70,7 +70,7 @@ public enum Readers {
                         PosixFilePermissions.toString(permissions),
                         this == GROUP ? "g" : "o",
                         above,
-                        NodeSettings.FILES);
+                        NodeKeys.FILES);
             }
         }
     }

@@ -87,9 +87,8 @@ class NodePropertiesTest {
         Map<String, String> all = read(example.replaceAll("(?m)^#(?=\\S+ = ?)", ""), StandardCharsets.UTF_8);
 
         assertThat(warnings).isEmpty();
-        assertThat(all.keySet()).containsAll(NodeSettings.KNOWN).allMatch(KnownSettings::has);
+        assertThat(all.keySet()).containsAll(NodeKeys.KNOWN).allMatch(KnownSettings::has);
         assertThat(read(example, StandardCharsets.UTF_8))
-                .containsOnlyKeys(
-                        NodeSettings.PEERS, NodeSettings.TLS_KEY, NodeSettings.TLS_CERTIFICATE, NodeSettings.TLS_TRUST);
+                .containsOnlyKeys(NodeKeys.PEERS, NodeKeys.TLS_KEY, NodeKeys.TLS_CERTIFICATE, NodeKeys.TLS_TRUST);
     }
 }

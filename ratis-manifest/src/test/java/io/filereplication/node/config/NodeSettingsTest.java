@@ -28,8 +28,8 @@ class NodeSettingsTest {
 
     private static Map<String, String> values(String... more) {
         Map<String, String> values = new HashMap<>();
-        values.put(NodeSettings.ID, "n1");
-        values.put(NodeSettings.PEERS, "n1=127.0.0.1:6001:6002,n2=[::1]:6003:6004");
+        values.put(NodeKeys.ID, "n1");
+        values.put(NodeKeys.PEERS, "n1=127.0.0.1:6001:6002,n2=[::1]:6003:6004");
         for (int i = 0; i < more.length; i += 2) {
             values.put(more[i], more[i + 1]);
         }
@@ -81,9 +81,9 @@ class NodeSettingsTest {
     /** The node may be the first one, so it begins the group with the others if nobody has it. */
     @Test
     void aNodeThatMayJoinHasTheListedMembersButNeverBeginsAlone() throws Exception {
-        NodeSettings settings = NodeSettings.of(DIR, values(NodeSettings.JOIN, "true"));
+        NodeSettings settings = NodeSettings.of(DIR, values(NodeKeys.JOIN, "true"));
         NodeSettings alone =
-                NodeSettings.of(DIR, values(NodeSettings.JOIN, "true", NodeSettings.PEERS, "n1=127.0.0.1:6001:6002"));
+                NodeSettings.of(DIR, values(NodeKeys.JOIN, "true", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
 
         assertThat(settings.joins()).isTrue();
         assertThat(settings.group().getPeers()).hasSize(2);
@@ -93,7 +93,7 @@ class NodeSettingsTest {
     @Test
     void aNodeThatMayNotJoinHasNoNextSettings() throws Exception {
         assertThat(NodeSettings.of(DIR, values()).next(true)).isNull();
-        NodeSettings joins = NodeSettings.of(DIR, values(NodeSettings.JOIN, "true"));
+        NodeSettings joins = NodeSettings.of(DIR, values(NodeKeys.JOIN, "true"));
         assertThat(joins.next(false)).as("its log is lost, and its id is given").isNull();
         assertThat(joins.next(true).self().getId()).hasToString("n1");
         assertThat(joins.next(true).group().getPeers()).isEmpty();
@@ -104,7 +104,7 @@ class NodeSettingsTest {
     void whereANodeListensIsASettingOfRatis(String text, String host, String raftPort, String streamPort)
             throws Exception {
         RaftProperties properties =
-                NodeSettings.of(DIR, values(NodeSettings.LISTEN, text)).properties();
+                NodeSettings.of(DIR, values(NodeKeys.LISTEN, text)).properties();
 
         assertThat(properties.get("raft.grpc.server.host")).isEqualTo(host);
         assertThat(properties.get("raft.grpc.server.port")).isEqualTo(raftPort);
@@ -116,26 +116,26 @@ class NodeSettingsTest {
     void aSettingOfRatisIsNotReplacedWithoutAWord() {
         rejected(
                 "raft.grpc.server.host is '127.0.0.2'",
-                values(NodeSettings.LISTEN, "127.0.0.1", "raft.grpc.server.host", "127.0.0.2"));
-        rejected("node.listen is 'host:1'", values(NodeSettings.LISTEN, "host:1"));
-        rejected("node.listen 'host:1:70000' has the port 70000", values(NodeSettings.LISTEN, "host:1:70000"));
+                values(NodeKeys.LISTEN, "127.0.0.1", "raft.grpc.server.host", "127.0.0.2"));
+        rejected("node.listen is 'host:1'", values(NodeKeys.LISTEN, "host:1"));
+        rejected("node.listen 'host:1:70000' has the port 70000", values(NodeKeys.LISTEN, "host:1:70000"));
     }
 
     @Test
     void whatIsMissingOrUnknownIsNamed() {
         Map<String, String> withoutId = values();
-        withoutId.remove(NodeSettings.ID);
+        withoutId.remove(NodeKeys.ID);
         Map<String, String> withoutPeers = values();
-        withoutPeers.remove(NodeSettings.PEERS);
+        withoutPeers.remove(NodeKeys.PEERS);
 
         rejected("--id", withoutId);
         rejected("--peer", withoutPeers);
-        rejected("--peer n9=", values(NodeSettings.ID, "n9"));
+        rejected("--peer n9=", values(NodeKeys.ID, "n9"));
         rejected("node.peer", values("node.peer", "x"));
         rejected("file.replication.pull.workers", values("file.replication.pull.wokers", "9"));
         rejected("no setting rafft.server.port", values("rafft.server.port", "9"));
-        rejected("twice", values(NodeSettings.PEERS, "n1=127.0.0.1:1:2,n1=127.0.0.1:3:4"));
-        rejected("node.http", values(NodeSettings.HTTP, "8470"));
+        rejected("twice", values(NodeKeys.PEERS, "n1=127.0.0.1:1:2,n1=127.0.0.1:3:4"));
+        rejected("node.http", values(NodeKeys.HTTP, "8470"));
         rejected("node.tls.certificate", values("node.tls.key", "/dev/null"));
     }
 
@@ -150,7 +150,7 @@ class NodeSettingsTest {
                 "n1=h:1:2,\u00a0n2=[::1]:3:4,"
             })
     void membersAreUnderstoodHoweverTheyAreSeparated(String text) throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeSettings.PEERS, text)).peers())
+        assertThat(NodeSettings.of(DIR, values(NodeKeys.PEERS, text)).peers())
                 .extracting(peer -> peer.getId() + "=" + peer.getAddress() + "=" + peer.getDataStreamAddress())
                 .containsExactly("n1=h:1=h:2", "n2=[::1]:3=[::1]:4");
     }
@@ -158,11 +158,11 @@ class NodeSettingsTest {
     /** Clusters of earlier builds have such ids. */
     @Test
     void quotesAndSpacesCanBelongToAnId() throws Exception {
-        Map<String, String> values = values(NodeSettings.PEERS, "\"n1\"=h:1:2, my node=h:3:4");
+        Map<String, String> values = values(NodeKeys.PEERS, "\"n1\"=h:1:2, my node=h:3:4");
 
-        values.put(NodeSettings.ID, "\"n1\"");
+        values.put(NodeKeys.ID, "\"n1\"");
         assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("\"n1\"");
-        values.put(NodeSettings.ID, "'my node'");
+        values.put(NodeKeys.ID, "'my node'");
         assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("my node");
     }
 
@@ -178,13 +178,13 @@ class NodeSettingsTest {
         "n1:h:1:2, is not a member"
     })
     void aWrongMemberIsRejectedWithItsReason(String member, String reason) {
-        rejected(reason, values(NodeSettings.PEERS, member));
+        rejected(reason, values(NodeKeys.PEERS, member));
     }
 
     /** Such a member never started, but the others run. */
     @Test
     void onePortForBothPurposesIsRejectedOnlyOnThatNode() throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeSettings.PEERS, "n1=h:1:2,n2=h:3:3"))
+        assertThat(NodeSettings.of(DIR, values(NodeKeys.PEERS, "n1=h:1:2,n2=h:3:3"))
                         .peers())
                 .hasSize(2);
     }
@@ -196,9 +196,9 @@ class NodeSettingsTest {
 
     @Test
     void joinIsUnderstoodOrRejected(@TempDir Path directory) throws Exception {
-        assertThat(NodeSettings.of(directory, values(NodeSettings.JOIN, "yes")).joins())
+        assertThat(NodeSettings.of(directory, values(NodeKeys.JOIN, "yes")).joins())
                 .isTrue();
-        Map<String, String> unclear = values(NodeSettings.JOIN, "false # a first member");
+        Map<String, String> unclear = values(NodeKeys.JOIN, "false # a first member");
         assertThatThrownBy(() -> NodeSettings.of(directory, unclear))
                 .hasMessage("node.join is 'false # a first member': write true or false");
 
@@ -248,8 +248,8 @@ class NodeSettingsTest {
     /** All nodes must agree on these names, and nodes of earlier builds use every character. */
     @Test
     void namesOfGroupsAndClustersStayAsTheyAre() throws Exception {
-        NodeSettings quoted = NodeSettings.of(
-                DIR, values(NodeSettings.GROUP, "\"files\"", NodeSettings.CLUSTER, "'prod'"), warnings::add);
+        NodeSettings quoted =
+                NodeSettings.of(DIR, values(NodeKeys.GROUP, "\"files\"", NodeKeys.CLUSTER, "'prod'"), warnings::add);
 
         assertThat(quoted.cluster()).isEqualTo("'prod'");
         assertThat(quoted.group().getGroupId()).isEqualTo(NodeSettings.groupId("\"files\""));
@@ -260,15 +260,14 @@ class NodeSettingsTest {
     void theDocumentNamesEverySetting() throws Exception {
         String document = Files.readString(Path.of("../docs/cli.md"));
 
-        for (String key : NodeSettings.KNOWN) {
+        for (String key : NodeKeys.KNOWN) {
             assertThat(document).contains("`" + key + "`");
         }
     }
 
     @Test
     void httpCanBeOff() throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeSettings.HTTP, NodeSettings.OFF))
-                        .http())
+        assertThat(NodeSettings.of(DIR, values(NodeKeys.HTTP, NodeSettings.OFF)).http())
                 .isNull();
     }
 

@@ -93,8 +93,8 @@ class SettingTextTest {
         String text = "\"/run/node/control.socket\"";
         Files.createDirectories(home.resolve("\"/run/node"));
 
-        assertThat(path(NodeSettings.SOCKET, text)).isEqualTo(home.resolve(text));
-        assertThat(path(NodeSettings.SOCKET, "\"control.socket\"")).isEqualTo(home.resolve("control.socket"));
+        assertThat(path(NodeKeys.SOCKET, text)).isEqualTo(home.resolve(text));
+        assertThat(path(NodeKeys.SOCKET, "\"control.socket\"")).isEqualTo(home.resolve("control.socket"));
     }
 
     @ParameterizedTest
