@@ -9,6 +9,7 @@ import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -42,6 +43,11 @@ public final class WorkerPool {
     }
 
     WorkerPool(OwnThreads threads) {
+        this(threads, threads::newWorker);
+    }
+
+    /** For tests whose {@code factory} fails. */
+    WorkerPool(OwnThreads threads, ThreadFactory factory) {
         this.threads = threads;
         workers = new ThreadPoolExecutor(
                 0,
@@ -49,7 +55,7 @@ public final class WorkerPool {
                 IDLE_SECONDS,
                 TimeUnit.SECONDS,
                 new SynchronousQueue<>(),
-                threads::newWorker,
+                factory,
                 new ThreadPoolExecutor.DiscardPolicy());
     }
 
@@ -75,11 +81,8 @@ public final class WorkerPool {
         }
     }
 
-    private void requestWorker(TaskQueue queue) {
-        synchronized (this) {
-            requests.add(queue);
-        }
-        wakeWorker();
+    private synchronized void addRequest(TaskQueue queue) {
+        requests.add(queue);
     }
 
     private void wakeWorker() {
@@ -92,7 +95,7 @@ public final class WorkerPool {
         try {
             workers.execute(this::work);
         } catch (OutOfMemoryError e) {
-            // The requests stay. The next free worker takes them, and the next request tries to start a thread again.
+            // The requests stay. The next free worker takes them, and the next task tries to start a thread again.
             stopWaking();
             LOG.warn("Cannot start a thread, so tasks are delayed: {}", e.toString());
         }
@@ -145,17 +148,21 @@ public final class WorkerPool {
         @Override
         public void execute(Runnable task) {
             Objects.requireNonNull(task, "task");
+            boolean needsWorker;
             synchronized (this) {
                 if (isClosed) {
                     return;
                 }
                 waiting.add(task);
-                if (workerCount == maxWorkers) {
-                    return;
+                needsWorker = workerCount < maxWorkers;
+                if (needsWorker) {
+                    workerCount++;
                 }
-                workerCount++;
             }
-            requestWorker(this);
+            if (needsWorker) {
+                addRequest(this);
+            }
+            wakeWorker(); // also at the limit, because the thread for an earlier request may have failed to start
         }
 
         synchronized int waitingTasks() {
