@@ -33,7 +33,8 @@ final class GroupStatus {
 
     /** The state of the snapshot transfers of a server. Its methods must not block. */
     interface Snapshots {
-        Numbers numbers(RaftGroupId group);
+        /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
+        Supplier<Numbers> numbers(RaftGroupId group);
 
         /** Returns one sentence for each problem. */
         List<String> problems(RaftGroupId group);
@@ -53,6 +54,7 @@ final class GroupStatus {
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
         Puller puller = files.puller();
+        Supplier<Numbers> shipping = snapshots.numbers(group);
         Supplier<Reading> reading = () -> new Reading(
                 puller.stats(),
                 latencies.counts(),
@@ -60,7 +62,7 @@ final class GroupStatus {
                 readiness(puller),
                 manifest.statistics(),
                 snapshotsOf(stateMachine),
-                snapshots.numbers(group),
+                shipping.get(),
                 files.fileServer().stats(),
                 raft.writer().numbers(),
                 context.server().isExposed());

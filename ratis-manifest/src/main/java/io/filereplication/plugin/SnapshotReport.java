@@ -3,6 +3,8 @@ package io.filereplication.plugin;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.workaround.InstallSettingMismatch;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.jspecify.annotations.Nullable;
@@ -15,8 +17,19 @@ import org.jspecify.annotations.Nullable;
 record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch)
         implements GroupStatus.Snapshots {
     @Override
-    public Numbers numbers(RaftGroupId group) {
-        return state(group).numbers();
+    public Supplier<Numbers> numbers(RaftGroupId group) {
+        AtomicReference<Numbers> last = new AtomicReference<>(Numbers.NONE);
+        return () -> last.accumulateAndGet(state(group).numbers(), SnapshotReport::keepCounters);
+    }
+
+    /** A closed state machine has no numbers any more, but a counter must not go back. */
+    private static Numbers keepCounters(Numbers before, Numbers now) {
+        return new Numbers(
+                now.missingBytes(),
+                now.remainingSeconds(),
+                Math.max(before.receivedBytes(), now.receivedBytes()),
+                Math.max(before.sentBytes(), now.sentBytes()),
+                Math.max(before.installations(), now.installations()));
     }
 
     @Override

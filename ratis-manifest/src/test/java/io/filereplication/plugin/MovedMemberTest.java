@@ -54,6 +54,13 @@ class MovedMemberTest {
                     .join();
 
             assertThat(second.prometheusMetrics()).containsPattern("snapshot_installations_total\\S* 1\n");
+
+            // Ratis also closes a server by itself, after a long pause.
+            second.server().close();
+
+            assertThat(second.prometheusMetrics())
+                    .as("a counter never goes back")
+                    .containsPattern("snapshot_installations_total\\S* 1\n");
         }
     }
 
