@@ -2,6 +2,7 @@ package io.filereplication.shipping;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -61,6 +62,7 @@ import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
@@ -980,6 +982,26 @@ class ShippedStateMachineTest {
         machine.close();
         machine.event().notifyGroupRemove();
         assertThat(tmpDir).isEmptyDirectory();
+    }
+
+    /** A rename cannot cross file systems, and copies would fill the disk of the Raft log. */
+    @Test
+    void theStoreIsOnTheFileSystemOfTheSnapshots() throws Exception {
+        Path memory = Path.of("/dev/shm");
+        assumeTrue(Files.isWritable(memory) && !Files.getFileStore(memory).equals(Files.getFileStore(root)));
+        Path other = Files.createTempDirectory(memory, "snapshots");
+        try {
+            snapshotDir = other.resolve("snapshots");
+            tmpDir = root.resolve("tmp");
+            restart();
+
+            install(20);
+
+            assertThat(storeDirectory).hasParentRaw(other);
+            assertThat(snapshotDir.resolve("snapshot.1_20")).hasContent("counted to 20");
+        } finally {
+            FileUtils.deleteFully(other);
+        }
     }
 
     @Test
