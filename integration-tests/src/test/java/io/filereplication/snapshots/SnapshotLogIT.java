@@ -132,9 +132,10 @@ class SnapshotLogIT {
         }
     }
 
-    @Test
-    void aMemberCanLeadRightAfterItsInstallation() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+    @ParameterizedTest
+    @MethodSource(SnapshotCluster.BOTH_WAYS)
+    void aMemberCanLeadRightAfterItsInstallation(Store store) throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -180,6 +181,9 @@ class SnapshotLogIT {
             cluster.writer().write(3);
             old.start(cluster.group());
             cluster.assertNothingLost();
+            // A leader that has stopped notifying during the installation of a checkpoint learns of it with the next
+            // entry.
+            cluster.writer().write(1);
             cluster.transferLeadership(old);
             away.start(cluster.group());
             cluster.writer().write(5);

@@ -538,7 +538,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(new InstalledSnapshotFix(groups.server()::get, onDemand::machine));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
-                interceptors.add(onDemand.gate());
+                interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);
             interceptors.add(new HistoryGuard(groups::participation));

@@ -16,6 +16,7 @@ import io.filereplication.metrics.SnapshotMetrics;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.serve.FileServer;
 import io.filereplication.shipping.Histories;
+import io.filereplication.shipping.InstalledCheckpointGate;
 import io.filereplication.shipping.LeaderCheck;
 import io.filereplication.shipping.OnDemandGroup;
 import io.filereplication.shipping.ShippedStateMachine;
@@ -42,6 +43,7 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 
 /** Opens and closes the groups of a server whose state machines write {@link Checkpoints} on demand. Thread-safe. */
@@ -92,16 +94,23 @@ final class OnDemandShipping {
         return groups.get(id);
     }
 
-    /** The object that downloads a group's checkpoints; null for a group that is not open. */
+    /** The object that downloads a group's checkpoints; null if the group is not open, or if Ratis must get the notifications. */
     @Nullable
     ShippedStateMachine machine(RaftGroupId id) {
-        Group group = groups.get(id);
-        return group == null ? null : group.shipped.machine();
+        OnDemandGroup group = group(id);
+        return group == null || group.collectingNotification() != null ? null : group.machine();
     }
 
-    /** The interceptor that replies to leaders. */
-    SnapshotGate gate() {
-        return new SnapshotGate(this::machine, SnapshotShipping.replyPause(node.properties()));
+    private @Nullable OnDemandGroup group(RaftGroupId id) {
+        Group group = groups.get(id);
+        return group == null ? null : group.shipped;
+    }
+
+    /** The interceptors that reply to leaders. The last one gets a request first. */
+    List<ServerInterceptor> gates() {
+        return List.of(
+                new InstalledCheckpointGate(this::group),
+                new SnapshotGate(this::machine, SnapshotShipping.replyPause(node.properties())));
     }
 
     private final class Group implements SnapshotShipping.State, Closeable {

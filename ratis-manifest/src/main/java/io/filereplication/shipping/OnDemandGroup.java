@@ -49,9 +49,8 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>The gate passes the leader's notification when the checkpoint is downloaded. From now on, Ratis rejects log entries.
  *   <li>The application installs the checkpoint, on a worker.
- *   <li>This class repeats the notification, so that Ratis takes the result. Ratis 3.3.0 would wait for the leader to repeat it, and a
- *       new leader with a longer log never does.
- *   <li>The gate reports the snapshot to the leader.
+ *   <li>The leader's next notification collects the result. If none comes, this class sends one in the leader's name, because Ratis
+ *       3.3.0 would wait for ever for a new leader that has a longer log.
  * </ol>
  *
  * <p>The leader learns nothing before the last step, so an installation that fails or is interrupted in the second step is dropped.
@@ -67,6 +66,7 @@ public final class OnDemandGroup {
     private static final Pattern MARKER = Pattern.compile("[0-9]+_([0-9]{1,18})");
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(50);
+    private static final Duration NOTIFICATION_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration RETRY_PAUSE = Duration.ofSeconds(2);
     /** An installation waits this long for the state machine to become idle. */
     private static final Duration IDLE_TIMEOUT = Duration.ofMinutes(1);
@@ -88,6 +88,7 @@ public final class OnDemandGroup {
     private volatile Shipped shipped;
 
     private volatile @Nullable Parts parts;
+    private volatile @Nullable NotificationProto collecting;
     /** True if the state is unknown after an installation. */
     private volatile boolean isStopped;
 
@@ -317,10 +318,11 @@ public final class OnDemandGroup {
         }
     }
 
-    /** Ratis would apply the rest of the old log to the new state. */
+    /** Ratis would apply the rest of the old log to the new state. An append that is being flushed may still raise the commit index. */
     private void awaitApplied(RaftLog entries) throws IOException, InterruptedException {
         long deadline = scheduler.nanoTime() + IDLE_TIMEOUT.toNanos();
-        while (Indexes.applied(own) < entries.getLastCommittedIndex()) {
+        while (entries.getFlushIndex() < entries.getNextIndex() - 1
+                || Indexes.applied(own) < entries.getLastCommittedIndex()) {
             if (scheduler.nanoTime() - deadline >= 0) {
                 throw new IOException("getLastAppliedTermIndex() is " + own.getLastAppliedTermIndex()
                         + ", but the log is committed up to " + entries.getLastCommittedIndex());
@@ -338,11 +340,7 @@ public final class OnDemandGroup {
         }
         Objects.requireNonNull(parts, "parts").source().clear();
         result.complete(snapshot);
-        while (division.getRaftLog().getSnapshotIndex() < snapshot.getIndex()) {
-            if (!repeatNotification(snapshot, division)) {
-                scheduler.sleep(POLL_INTERVAL);
-            }
-        }
+        awaitCollected(snapshot, division);
         Shipped now = shipped;
         now.adapter().load(() -> {
             now.machine().pause();
@@ -351,8 +349,34 @@ public final class OnDemandGroup {
         deleteRest();
     }
 
-    /** Notifies Ratis in the name of the present leader. Returns true if Ratis has taken the snapshot. */
-    private boolean repeatNotification(TermIndex snapshot, RaftServer.Division division) throws IOException {
+    /** The leader's own notification is better, because only the reply to it sets the leader's match index in an idle group. */
+    private void awaitCollected(TermIndex snapshot, RaftServer.Division division)
+            throws IOException, InterruptedException {
+        TermIndex first = TermIndex.valueOf(snapshot.getTerm(), snapshot.getIndex() + 1);
+        NotificationProto notification = NotificationProto.newBuilder()
+                .setFirstAvailableTermIndex(first.toProto())
+                .build();
+        long deadline = scheduler.nanoTime() + NOTIFICATION_TIMEOUT.toNanos();
+        collecting = notification;
+        try {
+            while (division.getRaftLog().getSnapshotIndex() < snapshot.getIndex()) {
+                if (scheduler.nanoTime() - deadline >= 0) {
+                    notifyAsLeader(notification, division);
+                }
+                scheduler.sleep(POLL_INTERVAL);
+            }
+        } finally {
+            collecting = null;
+        }
+    }
+
+    /** The notification with which Ratis takes an installed checkpoint; null unless one waits for that. */
+    public @Nullable NotificationProto collectingNotification() {
+        return collecting;
+    }
+
+    /** Does nothing while this member knows no leader. */
+    private void notifyAsLeader(NotificationProto notification, RaftServer.Division division) throws IOException {
         RaftPeerId leader;
         long term;
         // Ratis changes both under this lock.
@@ -361,18 +385,16 @@ public final class OnDemandGroup {
             term = division.getInfo().getCurrentTerm();
         }
         if (leader == null) {
-            return false;
+            return;
         }
-        TermIndex first = TermIndex.valueOf(snapshot.getTerm(), snapshot.getIndex() + 1);
         server.installSnapshot(InstallSnapshotRequestProto.newBuilder()
                 .setServerRequest(RaftRpcRequestProto.newBuilder()
                         .setRequestorId(leader.toByteString())
                         .setReplyId(server.getId().toByteString())
                         .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.toByteString())))
                 .setLeaderTerm(term)
-                .setNotification(NotificationProto.newBuilder().setFirstAvailableTermIndex(first.toProto()))
+                .setNotification(notification)
                 .build());
-        return division.getRaftLog().getSnapshotIndex() >= snapshot.getIndex();
     }
 
     /** The state may be the old or the new one, so no log entry must be applied to it. */
