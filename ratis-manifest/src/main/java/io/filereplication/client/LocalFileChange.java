@@ -36,7 +36,12 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** The {@link FileChange} of a real node. Keeps the bytes of its puts until the outcome is known. Not thread-safe. */
+/**
+ * The {@link FileChange} of a real node. Keeps the bytes of its puts until the outcome is known. Not thread-safe.
+ *
+ * <p>{@code put} copies the bytes to this node's disk. A commit then passes {@link #submit()}, {@link #propose} (the write quorum),
+ * {@link #writeToLog} and {@link #publish}. If the round ends before the log entry is applied, it starts again at {@link #propose}.
+ */
 final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
     private static final int MAX_OPEN_FILES = 32;
@@ -298,7 +303,7 @@ final class LocalFileChange implements FileChange {
             return;
         }
         if (held.isDone() && !held.isCompletedExceptionally()) {
-            submit(change.inRound(held.join()), done);
+            writeToLog(change.inRound(held.join()), done);
             return;
         }
         var unused = held.whenCompleteAsync(
@@ -306,7 +311,7 @@ final class LocalFileChange implements FileChange {
                     boolean submitted = false;
                     try {
                         if (failure == null && !done.isDone()) {
-                            submit(change.inRound(round), done);
+                            writeToLog(change.inRound(round), done);
                             submitted = true;
                         } else if (failure != null) {
                             done.completeExceptionally(Reasons.unwrap(failure));
@@ -322,11 +327,11 @@ final class LocalFileChange implements FileChange {
 
     private CompletableFuture<Long> hold(List<FileToHold> toHold) {
         return isPartOfTree
-                ? node.holders().holdInBulk(toHold, copies)
-                : node.holders().hold(toHold, copies, true);
+                ? node.writeQuorum().holdInBulk(toHold, copies)
+                : node.writeQuorum().hold(toHold, copies, true);
     }
 
-    private void submit(Change change, CompletableFuture<List<FileEntry>> done) {
+    private void writeToLog(Change change, CompletableFuture<List<FileEntry>> done) {
         Writer.Pending pending = node.writer().submit(change);
         var unused = pending.response().whenComplete((result, failure) -> {
             if (failure != null) {

@@ -50,7 +50,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private final LocalNode node;
     private final NodeLog log;
-    /** One action for each unfinished call, which fails the call when this node closes. */
     private final PendingCalls pending = new PendingCalls();
 
     private volatile boolean closed;
@@ -270,7 +269,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
         boolean isHere = node.files().isPublished(entry) || node.files().isKept(entry);
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
-        return node.handOver(node.holders()
+        return node.handOver(node.writeQuorum()
                 .hold(List.of(file), copies, isHere)
                 .thenApply(round -> entry)
                 .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS));

@@ -19,7 +19,7 @@ import java.util.concurrent.Executor;
  * @param files this node's disk
  * @param puller publishes registered files
  * @param writer writes changes into the log
- * @param holders replicates new files to a quorum before the commit
+ * @param writeQuorum replicates new files to a quorum before the commit
  * @param copies default number of voters that hold a file before it is registered; 0: a majority
  * @param scheduler its workers copy and hash files, and do nothing else
  * @param application runs the application's callbacks on our futures. Callbacks may block. Never rejects a task
@@ -31,7 +31,7 @@ public record LocalNode(
         LocalFiles files,
         Puller puller,
         Writer writer,
-        WriteQuorum holders,
+        WriteQuorum writeQuorum,
         int copies,
         Scheduler scheduler,
         Executor application,
@@ -45,7 +45,7 @@ public record LocalNode(
         Objects.requireNonNull(files, "files");
         Objects.requireNonNull(puller, "puller");
         Objects.requireNonNull(writer, "writer");
-        Objects.requireNonNull(holders, "holders");
+        Objects.requireNonNull(writeQuorum, "writeQuorum");
         Objects.requireNonNull(scheduler, "scheduler");
         Objects.requireNonNull(application, "application");
         Objects.requireNonNull(clock, "clock");

@@ -118,9 +118,8 @@ final class NotificationHandler {
         long durable = Indexes.durable(own, log);
         Notification before = previous;
         Notification present = new Notification(first, durable);
-        // The next notification after a repeated one counts as the first again. If only a reply was lost, the log goes
-        // on
-        // right here, and an idle group never has a newer snapshot.
+        // The next notification after a repeated one counts as the first again. If only a reply was lost, the log
+        // continues right here, and an idle group never has a newer snapshot.
         previous = present.equals(before) ? null : present;
         installer.ifNotInstalling(() -> download.forgetUpTo(durable));
         return new Situation(
