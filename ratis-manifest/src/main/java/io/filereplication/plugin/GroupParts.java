@@ -15,6 +15,8 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.pull.PullerConfig;
+import io.filereplication.status.JoinReply;
+import io.filereplication.status.MemberRequests;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.upgrade.FormatUpgrade;
@@ -47,9 +49,7 @@ final class GroupParts implements AutoCloseable {
     private final GroupRaft raft;
     private final GroupFiles files;
     private final GroupStatus status;
-    /** Null in an application's own server. */
-    private final @Nullable JoinHandler joinHandler;
-
+    private final MemberRequests requests;
     private final FormatUpgrade upgrade;
     private final GroupLifecycle lifecycle;
 
@@ -92,12 +92,16 @@ final class GroupParts implements AutoCloseable {
                 context, manifest, store, enrollment, () -> lifecycle().onStandingChecked());
         files = new GroupFiles(context, pull, manifest, store, raft);
         status = new GroupStatus(context, manifest, stateMachine, store, raft, files, latencies, host.snapshots());
-        joinHandler = enrollment == null
+        JoinHandler joinHandler = enrollment == null
                 ? null
                 : new JoinHandler(
                         new JoinTarget(raft, files.fetcher(), this::changeMembers),
                         context.newScheduler("members", 1),
                         context.newLog());
+        requests = new MemberRequests(
+                status.local(),
+                raft.participation()::describe,
+                joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle);
         NodeLog dutiesLog = context.newLog();
         upgrade = new FormatUpgrade(
                 manifest,
@@ -144,11 +148,11 @@ final class GroupParts implements AutoCloseable {
 
     /** Returns the response to a member's request, or nothing for another message. Never blocks. */
     Optional<ByteString> respond(ByteString request) {
-        return status.respond(request, joinHandler);
+        return requests.handle(request);
     }
 
     MemberChange changeMembers() {
-        return new MemberChange(new RatisGroup(context, manifest, raft, files, status), context.scheduler());
+        return new MemberChange(new RatisGroup(context, manifest, raft, files, status, requests), context.scheduler());
     }
 
     boolean hasStateMachine() {

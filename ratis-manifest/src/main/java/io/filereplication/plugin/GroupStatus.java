@@ -5,28 +5,23 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
-import io.filereplication.membership.JoinHandler;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.pull.Puller;
-import io.filereplication.status.JoinReply;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.Members;
 import io.filereplication.store.LocalFiles;
 import java.util.List;
-import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that reports its state: this node's status, the status of the other members, and the metrics. */
 final class GroupStatus {
-    private final GroupRaft raft;
     private final LocalStatus local;
     private final Members members;
     private final GroupMetrics metrics;
@@ -50,7 +45,6 @@ final class GroupStatus {
             GroupFiles files,
             PullLatencies latencies,
             Snapshots snapshots) {
-        this.raft = raft;
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
         Puller puller = files.puller();
@@ -101,12 +95,6 @@ final class GroupStatus {
                 ? new Reading.Snapshots(-1, -1, 0)
                 : new Reading.Snapshots(
                         machine.snapshotIndex(), machine.installedSnapshotIndex(), machine.snapshotFailures());
-    }
-
-    /** Returns the response to a member's request, or nothing for another message. {@code joins} is null if no node can join here. */
-    Optional<ByteString> respond(ByteString request, @Nullable JoinHandler joins) {
-        return local.handle(
-                request, raft.participation()::describe, peer -> joins == null ? JoinReply.NONE : joins.handle(peer));
     }
 
     LocalStatus local() {

@@ -12,6 +12,7 @@ import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.MemberRequests;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.workaround.StagingTimeoutFix;
 import java.io.IOException;
@@ -77,6 +78,7 @@ final class RatisGroup implements MemberChange.Group {
     private final GroupRaft raft;
     private final GroupFiles files;
     private final GroupStatus status;
+    private final MemberRequests requests;
     private final RaftProperties properties;
     private final Parameters parameters;
     private final NodeId self;
@@ -84,12 +86,19 @@ final class RatisGroup implements MemberChange.Group {
     /** Made for the first request, and reused for the next ones, because it caches the leader. */
     private @Nullable RaftClient client;
 
-    RatisGroup(GroupContext context, Manifest manifest, GroupRaft raft, GroupFiles files, GroupStatus status) {
+    RatisGroup(
+            GroupContext context,
+            Manifest manifest,
+            GroupRaft raft,
+            GroupFiles files,
+            GroupStatus status,
+            MemberRequests requests) {
         this.context = context;
         this.manifest = manifest;
         this.raft = raft;
         this.files = files;
         this.status = status;
+        this.requests = requests;
         this.id = context.settings().group();
         this.self = context.self();
         this.properties = new RaftProperties(context.node().properties());
@@ -276,8 +285,7 @@ final class RatisGroup implements MemberChange.Group {
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
         return member.equals(self)
-                ? CompletableFuture.completedFuture(
-                        status.respond(request, null).orElseThrow())
+                ? CompletableFuture.completedFuture(requests.handle(request).orElseThrow())
                 : raft.histories().transport(List::of).send(member, request);
     }
 

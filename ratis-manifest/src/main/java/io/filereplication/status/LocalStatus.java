@@ -10,6 +10,7 @@ import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
+import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Ticker;
@@ -22,7 +23,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -86,21 +86,9 @@ public final class LocalStatus {
         replaced = true;
     }
 
-    /**
-     * Handles a status request of another member. Returns nothing if the bytes are no status request, and an empty
-     * reply to a request that only a newer build knows. {@code log} and {@code joins} handle the requests about
-     * membership, and must not block.
-     */
-    public Optional<ByteString> handle(
-            ByteString request, Function<NodeId, MemberLog> log, Function<RaftPeer, JoinReply> joins) {
-        return Optional.ofNullable(StatusMessages.parseRequest(request))
-                .map(parsed -> StatusMessages.handle(
-                        parsed,
-                        this::node,
-                        this::file,
-                        log,
-                        joins,
-                        paths -> Exclusions.reply(paths, hasFilter, this::excludes)));
+    /** Encodes which of the requested paths this node's filter excludes. */
+    ByteString exclusions(PathsProto paths) {
+        return Exclusions.reply(paths, hasFilter, this::excludes);
     }
 
     private boolean excludes(FilePath path) {
