@@ -53,6 +53,17 @@ public final class GroupOverview {
         return strangers.contains(member);
     }
 
+    /** Returns true if the node has no leader, and a member that has one does not list the node. The node was removed, or is still joining. */
+    public boolean isExcluded(NodeStatus node) {
+        return node.leader() == null
+                && nodes.values().stream()
+                        .anyMatch(other -> !isStranger(other.id())
+                                && other.leader() != null
+                                && !other.members().isEmpty()
+                                && other.members().stream()
+                                        .noneMatch(member -> member.id().equals(node.id())));
+    }
+
     /** The highest log index that any member knows to be committed, or -1. */
     public long committedIndex() {
         return committed;
@@ -70,7 +81,7 @@ public final class GroupOverview {
 
     /** Describes the node's lag if it has not applied the due index. The caller puts the node's id in front. */
     public Optional<String> late(NodeStatus node) {
-        return isStranger(node.id()) || node.appliedIndex() >= due
+        return isStranger(node.id()) || node.appliedIndex() >= due || isExcluded(node)
                 ? Optional.empty()
                 : Optional.of("is " + lag(node) + (lag(node) == 1 ? " log entry" : " log entries")
                         + " behind and does not catch up: look at its log and its disks");

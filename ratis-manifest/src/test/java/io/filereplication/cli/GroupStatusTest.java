@@ -11,6 +11,8 @@ import io.filereplication.status.StatusMessages;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /** A member that does not apply the log is unhealthy, even if it reports no problem. */
@@ -53,18 +55,37 @@ class GroupStatusTest {
         assertThat(group.isHealthy()).isFalse();
     }
 
+    @Test
+    void aRemovedMemberIsNotToldToCheckItsDisks() {
+        MemberProto leaderless = member(status("n2", 26, null, "n1", "n2"));
+        GroupStatus before = GroupStatus.of(List.of(member(status("n1", 100, "n1", "n1", "n2")), leaderless), 90);
+        GroupStatus after = GroupStatus.of(List.of(member(status("n1", 100, "n1", "n1")), leaderless), 90);
+
+        assertThat(before.lines(false)).anyMatch(line -> line.contains("does not catch up"));
+        assertThat(after.lines(false)).noneMatch(line -> line.contains("does not catch up"));
+        assertThat(after.isHealthy()).isFalse();
+    }
+
     private static MemberProto member(String id, long applied) {
+        return member(status(id, applied));
+    }
+
+    private static MemberProto member(NodeStatus status) {
         return MemberProto.newBuilder()
-                .setId(id)
-                .setStatus(StatusMessages.encode(status(id, applied)))
+                .setId(status.id().value())
+                .setStatus(StatusMessages.encode(status))
                 .build();
     }
 
     private static NodeStatus status(String id, long applied) {
+        return status(id, applied, "n1");
+    }
+
+    private static NodeStatus status(String id, long applied, @Nullable String leader, String... members) {
         return new NodeStatus(
                 NodeId.of(id),
                 NodeStatus.Role.FOLLOWER,
-                NodeId.of("n1"),
+                leader == null ? null : NodeId.of(leader),
                 1,
                 applied,
                 applied,
@@ -73,7 +94,9 @@ class GroupStatusTest {
                 true,
                 true,
                 applied,
-                List.of(),
+                Stream.of(members)
+                        .map(member -> new NodeStatus.Member(NodeId.of(member), "", "", false))
+                        .toList(),
                 List.of(),
                 List.of(),
                 Map.of());

@@ -4,12 +4,14 @@ import io.filereplication.NodeId;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.time.Deadline;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -24,6 +26,8 @@ final class Waiting {
     private static final Duration POLL = Duration.ofMillis(200);
     private static final Duration SILENCE = Duration.ofSeconds(3);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
+    private static final String NOT_A_MEMBER =
+            "Waiting until a group adds this node, which is not a member: see 'status'";
 
     private final FileReplicationNode node;
     private final Conversation conversation;
@@ -86,7 +90,11 @@ final class Waiting {
         List<NodeId> silent = voters.stream()
                 .filter(voter -> !(replies.get(voter) instanceof MemberAnswer.Answered))
                 .toList();
-        String reason = reason(voters.size(), silent, here.leader() != null);
+        Set<NodeId> strangers =
+                replies.keySet().stream().filter(node.group()::hasOtherHistory).collect(Collectors.toSet());
+        String reason = new GroupOverview(replies, strangers, -1).isExcluded(here)
+                ? NOT_A_MEMBER
+                : reason(voters.size(), silent, here.leader() != null);
         if (!reason.equals(lastReason)) {
             lastReason = reason;
             conversation.notice(reason);
@@ -96,7 +104,7 @@ final class Waiting {
     /** For example "Waiting for a majority of the 3 voters: n2, n3 do not answer". */
     static String reason(int voters, List<NodeId> silent, boolean hasLeader) {
         if (voters == 0) {
-            return "Waiting until a group adds this node: see 'status'";
+            return NOT_A_MEMBER;
         }
         String what = "Waiting for other members to copy the files";
         if (voters - silent.size() <= voters / 2) {
