@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.InitialPeers;
@@ -9,6 +10,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -49,12 +51,15 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A <i>mistake</i> certainly prevents transfers. It fails the first start of a group with the plugin. A group that has run before, or
  * has one member, only logs an error, because a deployed program must start again. A <i>doubt</i> may be intended, such as a forwarded
- * port, and is logged as a warning.
+ * port, and is logged as a warning. A rejected start does not count as a run: it leaves the file {@value #REJECTED} beside the
+ * directories that the server has created by then.
  *
  * <p>Thread-safe.
  */
 final class SetupCheck {
     private static final Logger LOG = LoggerFactory.getLogger(SetupCheck.class);
+
+    private static final String REJECTED = "setup-rejected";
 
     /** The settings that the plugin relies on, with Ratis's defaults. */
     private static final Map<String, Boolean> SHARED_SETTINGS = Map.of(
@@ -81,7 +86,7 @@ final class SetupCheck {
     private final Function<RaftGroupId, @Nullable GroupParts> fileGroups;
     private final Predicate<RaftGroupId> isOnDemand;
 
-    /** The names of the groups' Raft directories before the server was built. */
+    /** The names of the groups' Raft directories before the server was built, except those with a rejected start. */
     private final Set<String> stored = new HashSet<>();
     /** The part of {@link #stored} in which the plugin has kept snapshots. */
     private final Set<String> shippedBefore = new HashSet<>();
@@ -120,6 +125,9 @@ final class SetupCheck {
         this.isOnDemand = isOnDemand;
         for (Path directory : NodeChecks.raftDirectories(properties)) {
             for (File group : Objects.requireNonNullElse(directory.toFile().listFiles(), new File[0])) {
+                if (new File(group, REJECTED).exists()) {
+                    continue;
+                }
                 stored.add(group.getName());
                 String[] ours = group.list((parent, name) -> name.startsWith(FilePath.RESERVED_SEGMENT));
                 if (ours != null && ours.length > 0) {
@@ -171,6 +179,9 @@ final class SetupCheck {
             return;
         }
         if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
+            for (RaftGroupId group : server.getGroupIds()) {
+                setRejected(group, !stored.contains(group.getUuid().toString()));
+            }
             throw new IllegalArgumentException("The server has no data stream, because its "
                     + RaftConfigKeys.DataStream.TYPE_KEY + " is not the plugin's: " + SAME_PROPERTIES);
         }
@@ -180,19 +191,41 @@ final class SetupCheck {
         boolean rejects = false;
         // The server calls the registry in the background.
         server.getGroupIds().forEach(group -> division(server, group));
+        List<RaftGroupId> newGroups = new ArrayList<>();
         for (RaftGroupId group : server.getGroupIds()) {
             Findings ofGroup = new Findings();
-            rejects |= checkGroup(server, group, registered.get(group), ofGroup)
-                    && (hasServerMistake || !ofGroup.mistakes.isEmpty());
+            if (checkGroup(server, group, registered.get(group), ofGroup)) {
+                newGroups.add(group);
+                rejects |= hasServerMistake || !ofGroup.mistakes.isEmpty();
+            }
             findings.mistakes.addAll(ofGroup.mistakes);
             findings.doubts.addAll(ofGroup.doubts);
         }
         if (rejects) {
+            newGroups.forEach(group -> setRejected(group, true));
             throw new IllegalArgumentException(String.join(". ", findings.mistakes));
         }
+        server.getGroupIds().forEach(group -> setRejected(group, false));
         findings.log();
         accepted = server;
         registered.clear();
+    }
+
+    /** Creates or deletes the marker of a rejected start. Does nothing unless the server has created the group's directory. */
+    private void setRejected(RaftGroupId group, boolean isRejected) {
+        for (Path raft : NodeChecks.raftDirectories(properties)) {
+            Path directory = raft.resolve(group.getUuid().toString());
+            Path marker = directory.resolve(REJECTED);
+            try {
+                if (!isRejected) {
+                    Files.deleteIfExists(marker);
+                } else if (Files.isDirectory(directory)) {
+                    DurableFiles.LOCAL.create(marker);
+                }
+            } catch (IOException e) {
+                LOG.warn("{}: cannot {} {}: {}", self, isRejected ? "create" : "delete", marker, e.toString());
+            }
+        }
     }
 
     private final class Findings {

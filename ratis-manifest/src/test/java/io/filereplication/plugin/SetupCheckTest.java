@@ -248,6 +248,25 @@ class SetupCheckTest {
     }
 
     @Test
+    void aRejectedStartIsRejectedAgainUntilTheSetupIsRight() throws Exception {
+        Consumer<RaftServer.Builder> withoutParameters = server -> server.setParameters(new Parameters());
+        RaftProperties withoutStream = new RaftProperties(properties);
+        withoutStream.unset(RaftConfigKeys.DataStream.TYPE_KEY);
+
+        assertRejected(server -> server.setProperties(withoutStream), "no data stream");
+        stop();
+        assertRejected(withoutParameters, "setParameters(parameters)");
+        stop();
+        assertRejected(withoutParameters, "setParameters(parameters)");
+        stop();
+        start();
+        stop();
+
+        start(withoutParameters);
+        assertThat(logged()).contains("ERROR", "setParameters(parameters)");
+    }
+
+    @Test
     void rejectsAnOlderGroupWithoutAddressesThatSwitchesThePluginOn() throws Exception {
         self = at(self, "");
         other = at(other, "");
@@ -261,6 +280,8 @@ class SetupCheckTest {
         }
 
         assertRejected(server -> {}, "Peer n1 has no data stream address", "setDataStreamAddresses");
+        stop();
+        assertRejected(server -> {}, "Peer n1 has no data stream address");
     }
 
     private static final class WithHandler extends BaseStateMachine {
