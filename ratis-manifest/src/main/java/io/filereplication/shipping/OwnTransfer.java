@@ -3,15 +3,14 @@ package io.filereplication.shipping;
 import static org.apache.ratis.server.RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY;
 
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.StateMachine.FollowerEventApi;
 
 /**
  * Recognizes an application that transfers its snapshots itself: it has switched Ratis's transfer off, and its state machine implements
- * {@code notifyInstallSnapshotFromLeader}. The files that such a state machine names may be only a marker, so they must not be installed.
+ * {@code notifyInstallSnapshotFromLeader} with more than a log line. The files that such a state machine names may be only a marker,
+ * so they must not be installed.
  *
  * <p>The plugin switches the same setting off, in properties that may be copied or used for the next server. It therefore writes a
  * reference to another key, which Ratis resolves to {@code false}. A value that the application sets at any time replaces the reference.
@@ -44,16 +43,7 @@ public final class OwnTransfer {
 
     private static boolean handlesNotifications(StateMachine machine) {
         FollowerEventApi events = machine.followerEvent();
-        if (events == null) {
-            return true; // The state machine creates its handler in initialize().
-        }
-        try {
-            return !events.getClass()
-                    .getMethod("notifyInstallSnapshotFromLeader", RoleInfoProto.class, TermIndex.class)
-                    .getDeclaringClass()
-                    .equals(FollowerEventApi.class);
-        } catch (NoSuchMethodException e) {
-            throw new LinkageError("This version of Ratis has no notifyInstallSnapshotFromLeader", e);
-        }
+        // Null if the state machine creates its handler in initialize().
+        return events == null || !IdleHandler.isIdle(events.getClass());
     }
 }

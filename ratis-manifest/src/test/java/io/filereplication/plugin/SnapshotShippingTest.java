@@ -28,7 +28,7 @@ class SnapshotShippingTest {
 
     private final RaftProperties properties = new RaftProperties();
 
-    private static final class Fetching extends BaseStateMachine {
+    private static class Fetching extends BaseStateMachine {
         @Override
         public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
             return CompletableFuture.completedFuture(first);
@@ -87,6 +87,75 @@ class SnapshotShippingTest {
         Appender.setInstallSnapshotEnabled(properties, false);
 
         assertThat(ships(properties, new BaseStateMachine())).isTrue();
+    }
+
+    private static class Logging extends BaseStateMachine {
+        @Override
+        public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+            if (LOG.isInfoEnabled()) {
+                LOG.info("{} as {} needs entry {}", getId(), role.getRole(), first.getIndex());
+            }
+            return super.notifyInstallSnapshotFromLeader(role, first);
+        }
+    }
+
+    @Test
+    void aHandlerThatOnlyLogsIsNoTransfer() throws StorageException {
+        Appender.setInstallSnapshotEnabled(properties, false);
+        StateMachine callsSuper = new Logging() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                System.out.println("needs " + first);
+                return super.notifyInstallSnapshotFromLeader(role, first);
+            }
+        };
+        StateMachine returnsNull = new BaseStateMachine() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                return CompletableFuture.completedFuture(null);
+            }
+        };
+
+        assertThat(ships(properties, new Logging())).isTrue();
+        assertThat(ships(properties, callsSuper)).isTrue();
+        assertThat(ships(properties, returnsNull)).isTrue();
+    }
+
+    @Test
+    void aHandlerThatMayDoMoreThanLogStaysInCharge() throws StorageException {
+        Appender.setInstallSnapshotEnabled(properties, false);
+        CompletableFuture<TermIndex> transfer = new CompletableFuture<>();
+        StateMachine inherits = new Fetching() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                LOG.info("needs {}", first);
+                return super.notifyInstallSnapshotFromLeader(role, first);
+            }
+        };
+        StateMachine fetchesInTheBackground = new Logging() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                transfer.complete(first);
+                return super.notifyInstallSnapshotFromLeader(role, first);
+            }
+        };
+        StateMachine returnsAField = new BaseStateMachine() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                return transfer;
+            }
+        };
+        StateMachine returnsNullAtTimes = new BaseStateMachine() {
+            @Override
+            public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+                return CompletableFuture.completedFuture(role.hasFollowerInfo() ? first : null);
+            }
+        };
+
+        assertThat(ships(properties, inherits)).isFalse();
+        assertThat(ships(properties, fetchesInTheBackground)).isFalse();
+        assertThat(ships(properties, returnsAField)).isFalse();
+        assertThat(ships(properties, returnsNullAtTimes)).isFalse();
     }
 
     @Test
