@@ -1,6 +1,7 @@
 package io.filereplication.shipping;
 
 import io.filereplication.SnapshotId;
+import io.filereplication.log.NodeLog;
 import java.io.File;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -34,14 +35,34 @@ final class Reload {
     /** Maximum wait for the transactions that a state machine without {@code pause()} still applies. */
     private static final Duration APPLY_TIMEOUT = Duration.ofMinutes(5);
 
+    private static final String SET_INDEX = "setLastAppliedTermIndex(snapshot.getTermIndex())";
+
     private final StateMachine own;
     private final RaftGroupId group;
     private final Set<CompletableFuture<?>> applying = ConcurrentHashMap.newKeySet();
     private volatile boolean isPaused;
+    /** False if the state machine has shown that its applied index says nothing about a loaded snapshot. */
+    private volatile boolean setsAppliedIndex = true;
 
     Reload(StateMachine own, RaftGroupId group) {
         this.own = own;
         this.group = group;
+    }
+
+    /**
+     * Call this after a start without an unfinished installation. Ratis applies only the entries after the newest snapshot, so the state
+     * machine has loaded that snapshot, whatever its applied index is.
+     */
+    void onStarted(NodeLog log) {
+        if (Indexes.snapshot(own) > 0 && Indexes.applied(own) <= 0) {
+            setsAppliedIndex = false;
+            log.warn(
+                    LOG,
+                    "the state machine has loaded a snapshot, but getLastAppliedTermIndex() returns {}, so a new member would stop:"
+                            + " call {} in initialize() and in reinitialize()",
+                    own.getLastAppliedTermIndex(),
+                    SET_INDEX);
+        }
     }
 
     /** Remembers a transaction until it is applied. */
@@ -161,9 +182,9 @@ final class Reload {
                 || (newest.getIndex() == snapshot.index() && newest.getTerm() != snapshot.term())) {
             return "getLatestSnapshot() returns " + newest;
         }
-        return Indexes.applied(own) >= snapshot.index()
+        return !setsAppliedIndex || Indexes.applied(own) >= snapshot.index()
                 ? null
                 : "getLastAppliedTermIndex() returns " + own.getLastAppliedTermIndex()
-                        + ", but reinitialize() must load the files and call setLastAppliedTermIndex";
+                        + ", but reinitialize() must load the files and call " + SET_INDEX;
     }
 }

@@ -104,6 +104,8 @@ public final class ShippedStateMachine
             if (begun != null) {
                 reload.loadUnlessLoaded(begun, before);
                 before.loaded();
+            } else {
+                reload.onStarted(log);
             }
             long loaded = Indexes.snapshot(own);
             boolean wasInstalled = before.deleteOldLog(loaded);

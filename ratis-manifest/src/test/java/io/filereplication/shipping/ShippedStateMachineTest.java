@@ -117,6 +117,8 @@ class ShippedStateMachineTest {
     /** False: the state machine has a database of its own, and loads a snapshot only when it is told to. */
     private boolean loadsAtStart = true;
 
+    private boolean setsIndexOnLoad = true;
+
     private Path storeDirectory;
     private RaftStorage storage;
     private Counter own;
@@ -283,7 +285,7 @@ class ShippedStateMachineTest {
             }
             SingleFileSnapshotInfo latest = searchesAgain ? files.loadLatestSnapshot() : files.getLatestSnapshot();
             onLoad.run();
-            if (latest != null) {
+            if (latest != null && setsIndexOnLoad) {
                 setLastAppliedTermIndex(latest.getTermIndex());
             }
         }
@@ -835,6 +837,29 @@ class ShippedStateMachineTest {
         assertThatThrownBy(() -> install(20)).hasMessageContaining("getLastAppliedTermIndex() returns (t:1, i:5)");
         assertThat(own.getLatestSnapshot().getIndex()).isEqualTo(20);
         assertThat(machine.installations()).isZero();
+    }
+
+    @Test
+    void aStateMachineThatStartsFromASnapshotWithoutAnAppliedIndexNeedsNoneAfterAnInstallation() throws Exception {
+        own.applied(5);
+        machine.takeSnapshot();
+        setsIndexOnLoad = false;
+        restart();
+
+        install(20);
+
+        assertThat(machine.installations()).isOne();
+    }
+
+    @Test
+    void aRestartDoesNotExcuseASnapshotThatWasNotLoaded() throws Exception {
+        own.applied(5);
+        machine.takeSnapshot();
+        restart();
+        setsIndexOnLoad = false;
+
+        assertThatThrownBy(() -> install(20)).hasMessageContaining("call setLastAppliedTermIndex(");
+        assertThatThrownBy(this::restart).hasMessageContaining("call setLastAppliedTermIndex(");
     }
 
     @Test
