@@ -62,6 +62,11 @@ public final class MemberProcess {
         return java(classPath, "-XX:SharedArchiveFile=" + archive);
     }
 
+    /** The command for a test with so few JVMs that writing the archive would take longer than it saves. */
+    static List<String> javaWithoutArchive() {
+        return java(List.of(System.getProperty("java.class.path")));
+    }
+
     private static List<String> java(List<String> classPath, String... options) {
         List<String> command = new ArrayList<>(List.of(
                 Path.of(System.getProperty("java.home"), "bin/java").toString(),

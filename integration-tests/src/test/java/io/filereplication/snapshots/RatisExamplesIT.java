@@ -234,7 +234,7 @@ class RatisExamplesIT {
     }
 
     private void killDuringDownload(RatisExample example, RaftPeer peer) throws Exception {
-        List<String> command = MemberProcess.java();
+        List<String> command = MemberProcess.javaWithoutArchive();
         command.addAll(List.of(
                 SlowMember.class.getName(),
                 example.name(),
