@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
@@ -8,11 +9,15 @@ import io.filereplication.manifest.Session;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
@@ -20,6 +25,8 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.apache.ratis.util.AtomicFileOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /** Reads this node's open Raft log and its configuration. Thread-safe. */
@@ -86,6 +93,41 @@ final class LocalLog {
 
     long configurationIndex() {
         return division.getRaftConf().getLogEntryIndex();
+    }
+
+    /**
+     * Writes {@code raft-meta.conf} again if it is missing or older than the applied configuration in the log. Ratis writes that file only while
+     * it applies the entry, so the node would forget its members with the next purge. Returns true if it wrote the file. Blocks.
+     */
+    boolean restoreConfiguration() throws IOException {
+        Path file = division.getRaftStorage()
+                .getStorageDir()
+                .getCurrentDir()
+                .toPath()
+                .resolve("raft-meta.conf");
+        if (storedIndex(file) >= configurationIndex()) {
+            return false;
+        }
+        // Ratis adopts a configuration under this lock, so it writes no newer one meanwhile.
+        synchronized (division) {
+            long index = configurationIndex();
+            LogEntryProto entry =
+                    index <= division.getInfo().getLastAppliedIndex() && log.isOpened() ? log.get(index) : null;
+            if (entry == null || !entry.hasConfigurationEntry() || storedIndex(file) >= index) {
+                return false;
+            }
+            DurableFiles.LOCAL.replace(file, AtomicFileOutputStream.TMP_EXTENSION, entry::writeTo);
+            return true;
+        }
+    }
+
+    private static long storedIndex(Path file) throws IOException {
+        try {
+            LogEntryProto stored = LogEntryProto.parseFrom(Files.readAllBytes(file));
+            return stored.hasConfigurationEntry() ? stored.getIndex() : RaftLog.INVALID_LOG_INDEX;
+        } catch (NoSuchFileException | InvalidProtocolBufferException e) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
     }
 
     /** Voters and listeners of the newest configuration. */

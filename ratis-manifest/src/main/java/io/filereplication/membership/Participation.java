@@ -5,12 +5,14 @@ import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -73,6 +75,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private volatile long lostIndex = -1;
     /** Only {@link #check} uses this field. */
     private volatile long nextPollNanos;
+    /** Only {@link #check} uses this field. */
+    private volatile boolean hasCheckedConfiguration;
 
     /**
      * The parts of the group that this class uses.
@@ -172,6 +176,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 nextPollNanos = now + pollInterval(log).toNanos();
                 peers.pollAll();
             }
+            if (log != null && !hasCheckedConfiguration && !standing.is(Kind.LOST)) {
+                hasCheckedConfiguration = true;
+                restoreConfiguration(log);
+            }
             logChanged();
             if (mayWrite()) {
                 time.executeSoon(witness::sync);
@@ -179,6 +187,16 @@ public final class Participation implements ManifestListener, AutoCloseable {
         } finally {
             boolean isStarting = !mayWrite() && !standing.is(Kind.LOST) && (local == null || !isTimedOut());
             time.executeAfter(isStarting ? START_INTERVAL : INTERVAL, this::check);
+        }
+    }
+
+    private void restoreConfiguration(LocalLog log) {
+        try {
+            if (log.restoreConfiguration()) {
+                host.log().warn(LOG, "raft-meta.conf was missing or older than it was: restored it from the log");
+            }
+        } catch (IOException e) {
+            host.log().failure(LOG, "cannot check raft-meta.conf: {}", Reasons.of(e));
         }
     }
 

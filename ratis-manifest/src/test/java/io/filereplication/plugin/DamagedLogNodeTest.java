@@ -266,6 +266,19 @@ class DamagedLogNodeTest {
         assertThat(nodes.get(3).refusal()).get().asString().contains("raft-meta.conf");
     }
 
+    /** Otherwise the next purge would take the list away, long after the damage. */
+    @Test
+    void aLostListOfMembersIsRestoredFromTheLog() throws Exception {
+        stop(3);
+        Path file = directory.resolve(raft + "/current/raft-meta.conf");
+        byte[] stored = Files.readAllBytes(file);
+        Files.delete(file);
+
+        start(3);
+
+        await().atMost(LIMIT).untilAsserted(() -> assertThat(file).hasBinaryContent(stored));
+    }
+
     /** n2 has not seen n3's last start, so nobody can tell in time. */
     @Test
     void membersReportLogsThatHaveDiverged() throws Exception {
