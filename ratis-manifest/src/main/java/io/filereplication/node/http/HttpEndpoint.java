@@ -65,9 +65,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Thread-safe.
  */
-@SuppressWarnings(
-        "FutureReturnValueIgnored") // If sending a response fails, its connection is closed, so the future is not
-                                    // needed.
+@SuppressWarnings("FutureReturnValueIgnored") // A response that cannot be sent closes its connection.
 public final class HttpEndpoint implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(HttpEndpoint.class);
     private static final int THREADS = 2;
