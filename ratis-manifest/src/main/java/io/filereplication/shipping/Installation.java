@@ -196,6 +196,12 @@ final class Installation {
         }
     }
 
+    /** Takes {@link #begin} back. Allowed only while the leader knows nothing of the installation. Durable on return. */
+    void abort() throws IOException {
+        Files.deleteIfExists(installing);
+        DurableFiles.LOCAL.sync(markers);
+    }
+
     private static void replace(Path in, String name, byte[] content) throws IOException {
         DurableFiles.LOCAL.replace(in.resolve(name), ".new", out -> out.write(content));
     }

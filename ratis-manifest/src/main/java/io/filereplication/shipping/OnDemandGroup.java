@@ -20,8 +20,6 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
@@ -62,8 +60,6 @@ public final class OnDemandGroup {
 
     /** Below the Raft directory. Apart from the files of {@code shipSnapshots()}, whose snapshots have another layout. */
     private static final String DIRECTORY = FilePath.RESERVED_SEGMENT + "-checkpoints";
-
-    private static final Pattern MARKER = Pattern.compile("[0-9]+_([0-9]{1,18})");
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(50);
     private static final Duration NOTIFICATION_TIMEOUT = Duration.ofSeconds(5);
@@ -142,30 +138,15 @@ public final class OnDemandGroup {
     public void open() throws IOException {
         Files.createDirectories(root);
         DurableFiles.LOCAL.sync(root.resolve(".."));
-        if (Indexes.snapshot(own) < begunIndex()) {
+        Installation last = Installation.open(storage, log);
+        SnapshotId begun = last.begun();
+        if (begun != null && Indexes.snapshot(own) < begun.index()) {
             log.info(LOG, "drops an interrupted installation of a snapshot, and keeps its old state");
-            dropInstallation();
+            last.abort();
         }
         Shipped now = shipped;
         now.adapter().load(() -> now.machine().initialize(server, group, storage));
         deleteRest();
-    }
-
-    /** The file in which {@link Installation#begin} stores the term and the index. */
-    private Path marker() {
-        return root.resolve(FilePath.RESERVED_SEGMENT).resolve("installing");
-    }
-
-    /** The index of an installation that has begun, or -1. {@link Installation} reports a damaged marker. */
-    private long begunIndex() throws IOException {
-        Matcher id = MARKER.matcher(
-                Files.exists(marker()) ? Files.readString(marker()).strip() : "");
-        return id.matches() ? Long.parseLong(id.group(1)) : RaftLog.INVALID_LOG_INDEX;
-    }
-
-    private void dropInstallation() throws IOException {
-        Files.deleteIfExists(marker());
-        DurableFiles.LOCAL.sync(root.resolve(FilePath.RESERVED_SEGMENT));
     }
 
     /** Deletes the files of an installed checkpoint that the application has left. */
@@ -299,7 +280,7 @@ public final class OnDemandGroup {
                     throw e;
                 }
                 // First, or a restart could take a snapshot that the log has led to for the installed one.
-                dropInstallation();
+                Installation.open(storage, log).abort();
                 log.failure(LOG, "cannot install snapshot {}, will try again: {}", snapshot, e.toString());
                 result.completeExceptionally(e);
                 reopenLater();
