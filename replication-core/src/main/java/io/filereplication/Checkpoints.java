@@ -34,7 +34,8 @@ public interface Checkpoints {
      *
      * @param directory has the files as {@link #write} left them, verified and durable. Move them away, or copy them. The plugin deletes
      *     the rest
-     * @throws IOException only if the old state is intact; the plugin tries again after some seconds
+     * @throws IOException only if the old state is intact; the plugin tries again after some seconds. Any other exception
+     *     means that the state is unknown, and stops the group on this member
      */
     void install(SnapshotId snapshot, Path directory) throws IOException;
 

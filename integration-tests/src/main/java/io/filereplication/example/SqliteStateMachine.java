@@ -194,6 +194,7 @@ public class SqliteStateMachine extends BaseStateMachine implements Checkpoints 
                 checkpoint.resolve(COPY), directory.resolve("next.sqlite"), StandardCopyOption.REPLACE_EXISTING);
         fsync(next);
         synchronized (lock) {
+            flush(); // After a failure, the old database must open with the same applied index.
             closeDatabase();
             try {
                 if (Files.exists(Path.of(file + "-wal"))) {

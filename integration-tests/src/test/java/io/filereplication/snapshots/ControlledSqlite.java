@@ -43,7 +43,7 @@ final class ControlledSqlite extends SqliteStateMachine {
         byte[] changing = new byte[controls.changingBytes];
         new SplittableRandom(written.index()).nextBytes(changing);
         Files.write(checkpoint.resolve("changing"), changing);
-        return written;
+        return controls.namesWrongTerm ? new SnapshotId(written.term() + 100, written.index()) : written;
     }
 
     @Override

@@ -37,6 +37,8 @@ final class NumbersStateMachine extends BaseStateMachine {
     static final class Controls {
         /** Takes no snapshots, so the log is not purged. */
         volatile boolean skipsSnapshots;
+        /** Only for checkpoints. */
+        volatile boolean namesWrongTerm;
         /** The time that each log entry takes. */
         volatile long applyMillis;
         /** Size of the part that differs in each snapshot. */

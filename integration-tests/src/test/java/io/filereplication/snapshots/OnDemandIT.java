@@ -92,15 +92,16 @@ class OnDemandIT {
     }
 
     @Test
-    void aFailedCheckpointAndAFailedInstallationAreRepeated() throws Exception {
+    void aCheckpointWithAWrongTermAndAFailedInstallationAreRepeated() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             AtomicInteger checkpoints = new AtomicInteger();
             AtomicInteger installations = new AtomicInteger();
             for (SnapshotMember member : cluster.members()) {
                 member.controls.steps = step -> {
-                    if ((step.equals("checkpoint") && checkpoints.incrementAndGet() == 1)
-                            || (step.equals("pause") && installations.incrementAndGet() == 1)) {
+                    if (step.equals("checkpoint")) {
+                        member.controls.namesWrongTerm = checkpoints.incrementAndGet() == 1;
+                    } else if (step.equals("pause") && installations.incrementAndGet() == 1) {
                         throw new IOException("expected by the test");
                     }
                 };
@@ -115,9 +116,20 @@ class OnDemandIT {
     }
 
     @Test
-    void anInstallationThatFailsAfterItReplacedTheStateStopsTheGroupUntilTheNextStart() throws Exception {
+    void anInstallationWithAnUnknownOutcomeStopsTheGroupUntilTheNextStart() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
+            away.controls.steps = step -> {
+                if (step.equals("pause")) {
+                    throw new IllegalStateException("expected by the test");
+                }
+            };
+            away.start(cluster.group());
+            cluster.await(
+                    "the group stops after a bug",
+                    () -> !away.division(cluster.id()).getInfo().isAlive());
+
+            away.stop();
             away.controls.steps = step -> {
                 if (step.equals("reinitialize")) {
                     throw new IOException("expected by the test");

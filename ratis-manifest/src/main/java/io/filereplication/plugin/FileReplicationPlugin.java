@@ -156,8 +156,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * interrupted installation.
      *
      * @param server the first argument of {@code initialize}; {@code group} and {@code storage} are the others
-     * @throws IllegalStateException without {@code shipSnapshots()}, if the plugin has wrapped the state machine, or if the group's
-     *     snapshots are open already
+     * @throws IllegalStateException without {@code shipSnapshots()}, if the plugin has wrapped the state machine, if the state
+     *     machine lacks {@code notifyInstallSnapshotFromLeader} or {@code pause}, or if the group's snapshots are open already
      * @throws IOException if the directory cannot be opened
      */
     public OnDemandSnapshots openSnapshots(
@@ -330,6 +330,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** Stops serving and pulling, and closes the storage. Partly fetched files stay for the next start. Idempotent. */
     @Override
     public void close() {
+        onDemand.close();
         groups.close();
         shared.close();
     }

@@ -20,10 +20,13 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 
@@ -49,6 +52,7 @@ final class OnDemandShipping {
             Checkpoints checkpoints,
             @Nullable GroupParts replicated)
             throws IOException {
+        checkMethods(own);
         Group group = new Group(server, id, storage, own, checkpoints, replicated);
         boolean isOpen = false;
         try {
@@ -65,6 +69,36 @@ final class OnDemandShipping {
                 Closer.closeQuietly(group);
             }
         }
+    }
+
+    /** Without these methods, the first member that needs a snapshot would wait for ever, or stop with a bare exception of Ratis. */
+    private static void checkMethods(StateMachine own) {
+        String name = own.getClass().getName();
+        if (isInherited(own.followerEvent(), "notifyInstallSnapshotFromLeader", RoleInfoProto.class, TermIndex.class)) {
+            throw new IllegalStateException(
+                    name + " would never install a checkpoint: override notifyInstallSnapshotFromLeader,"
+                            + " and return snapshots.install(firstTermIndexInLog)");
+        }
+        if (isInherited(own, "pause") && isInherited(own, "getLifeCycleState")) {
+            throw new IllegalStateException(
+                    "Ratis would close " + name + " after its first installation: override pause() to"
+                            + " go to PAUSED, and reinitialize() to go back to RUNNING");
+        }
+    }
+
+    /** Returns true if the object has Ratis's default implementation of the method. */
+    private static boolean isInherited(Object target, String method, Class<?>... parameters) {
+        try {
+            Class<?> declaring = target.getClass().getMethod(method, parameters).getDeclaringClass();
+            return declaring == BaseStateMachine.class || declaring == StateMachine.FollowerEventApi.class;
+        } catch (NoSuchMethodException e) {
+            throw new IllegalStateException("This version of Ratis has no method " + method, e);
+        }
+    }
+
+    /** Closes the groups that the application has left open. */
+    void close() {
+        groups.values().forEach(Closer::closeQuietly);
     }
 
     /** The state of a group's snapshots; null for a group that is not open. */

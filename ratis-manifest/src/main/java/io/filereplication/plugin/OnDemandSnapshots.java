@@ -52,8 +52,8 @@ public final class OnDemandSnapshots implements Closeable {
      * {@code notifyInstallSnapshotFromLeader}, and return the result as it is. Blocks while two small files are written.
      *
      * @param first the first entry of the leader's log, as Ratis passes it
-     * @return the term and index of the installed checkpoint, or null if the leader's log is complete and none is needed. Fails with the
-     *     exception of {@link Checkpoints#install}
+     * @return the term and index of the installed checkpoint, or null if the leader's log is complete and none is needed. Fails with an
+     *     {@code IOException} of {@link Checkpoints#install}
      */
     public CompletableFuture<TermIndex> install(TermIndex first) {
         return group.install(Objects.requireNonNull(first, "first"));
@@ -61,7 +61,7 @@ public final class OnDemandSnapshots implements Closeable {
 
     /**
      * Ends all transfers. Interrupts running methods of {@link Checkpoints}, and waits some seconds for them, so do not hold a lock that
-     * they need. A partial download stays for the next start. Idempotent.
+     * they need. A partial download stays for the next start. Idempotent. The plugin's own {@code close} calls it too.
      */
     @Override
     public void close() throws IOException {

@@ -181,7 +181,8 @@ public final class OnDemandGroup {
                     throw new IOException("This member is installing a snapshot itself");
                 }
                 try {
-                    return Objects.requireNonNull(checkpoints.write(directory), "the result of Checkpoints.write");
+                    return checked(
+                            Objects.requireNonNull(checkpoints.write(directory), "the result of Checkpoints.write"));
                 } finally {
                     state.readLock().unlock();
                 }
@@ -192,6 +193,23 @@ public final class OnDemandGroup {
         created.start();
         parts = new Parts(created, downloaded);
         return created;
+    }
+
+    /** A receiver would wait for ever for an entry that does not exist, or could not continue the log after it. */
+    private SnapshotId checked(SnapshotId written) throws IOException {
+        RaftServer.Division division = server.getDivision(group);
+        RaftLog entries = division.getRaftLog();
+        TermIndex entry = entries.getTermIndex(written.index());
+        long last = Math.max(Indexes.applied(own), entries.getLastCommittedIndex());
+        if (written.index() > last
+                || written.term() > division.getInfo().getCurrentTerm()
+                || (entry != null && entry.getTerm() != written.term())) {
+            throw new IOException(
+                    "Checkpoints.write has returned " + written + ", but the log is committed up to " + last
+                            + " and has " + (entry == null ? "no entry" : entry)
+                            + " at that index: return the term and the index of the last entry that the files contain");
+        }
+        return written;
     }
 
     private boolean tryRead() {
@@ -274,7 +292,8 @@ public final class OnDemandGroup {
                 checkpoints.install(
                         new SnapshotId(snapshot.getTerm(), snapshot.getIndex()),
                         Objects.requireNonNull(parts, "parts").downloaded());
-            } catch (IOException | RuntimeException e) {
+            } catch (IOException e) {
+                // Any other exception is a bug that may have left half of each state.
                 if (Indexes.snapshot(own) >= snapshot.getIndex()
                         || Thread.currentThread().isInterrupted()) {
                     throw e;

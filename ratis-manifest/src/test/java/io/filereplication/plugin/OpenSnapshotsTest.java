@@ -9,14 +9,18 @@ import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.metrics.MetricRegistries;
+import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.SizeInBytes;
@@ -37,7 +41,19 @@ class OpenSnapshotsTest {
     @TempDir
     Path directory;
 
-    private static final class Database extends BaseStateMachine implements Checkpoints {
+    private static class WithoutPause extends BaseStateMachine {
+        @Override
+        public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+            throw new AssertionError("There is no leader");
+        }
+    }
+
+    private static final class Database extends WithoutPause implements Checkpoints {
+        @Override
+        public void pause() {
+            throw new AssertionError("Nothing is installed");
+        }
+
         @Override
         public SnapshotId write(Path checkpoint) {
             throw new AssertionError("No member orders a checkpoint");
@@ -101,6 +117,36 @@ class OpenSnapshotsTest {
         assertThatIllegalStateException()
                 .isThrownBy(this::open)
                 .withMessageContaining("give it to the server as it is");
+    }
+
+    @Test
+    void namesTheMethodThatAStateMachineLacks() throws Exception {
+        build(true);
+
+        assertThatIllegalStateException()
+                .isThrownBy(() -> plugin.openSnapshots(server, group, storage, new BaseStateMachine(), database))
+                .withMessageContaining("override notifyInstallSnapshotFromLeader");
+        assertThatIllegalStateException()
+                .isThrownBy(() -> plugin.openSnapshots(server, group, storage, new WithoutPause(), database))
+                .withMessageContaining("override pause()");
+    }
+
+    @Test
+    void thePluginClosesSnapshotsThatWereLeftOpen() throws Exception {
+        build(true);
+        OnDemandSnapshots forgotten = open();
+        assertThat(hasMetrics()).isTrue();
+
+        plugin.close();
+
+        assertThat(hasMetrics()).isFalse();
+        // A server that is closed after the plugin takes a last snapshot.
+        assertThat(forgotten.takeSnapshot(() -> 7L)).isEqualTo(7);
+    }
+
+    private boolean hasMetrics() {
+        return MetricRegistries.global().getMetricRegistryInfos().stream()
+                .anyMatch(info -> info.getPrefix().contains(group.toString()));
     }
 
     @Test

@@ -314,6 +314,11 @@ class SetupCheckTest {
         }
 
         @Override
+        public void pause() {
+            throw new AssertionError("Nothing is installed");
+        }
+
+        @Override
         public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
             throw new AssertionError("There is no leader");
         }
