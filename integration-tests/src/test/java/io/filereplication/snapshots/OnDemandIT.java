@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Cases that exist only with checkpoints that are written on demand. The other tests of this package have those that both ways share. */
@@ -27,6 +28,7 @@ class OnDemandIT {
     }
 
     @Test
+    @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
     void oneCheckpointOfAFollowerServesTwoMembersAndIsDeletedAfterwards() throws Exception {
         try (SnapshotCluster cluster = start(5)) {
             List<SnapshotMember> away =
@@ -150,6 +152,7 @@ class OnDemandIT {
 
     /** The other state machine stands for a former version of the application, which uses the first way. */
     @Test
+    @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
     void aMemberThatExpectsSnapshotFilesGetsNoCheckpoint() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();

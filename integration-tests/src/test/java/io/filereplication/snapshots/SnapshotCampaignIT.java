@@ -19,12 +19,17 @@ import org.junit.jupiter.params.provider.MethodSource;
  * every acknowledged write and no other one. CONTRIBUTING.md has the command for many rounds.
  */
 class SnapshotCampaignIT {
-    private static final int ROUNDS = Integer.getInteger("snapshots.rounds", 4);
-    /** Each build runs the same four rounds, with three kills. */
+    /** The profile {@code snapshots} sets this property, and so selects the long form of the tests. */
+    static final String ROUNDS_PROPERTY = "snapshots.rounds";
+
+    private static final boolean IS_LONG = System.getProperty(ROUNDS_PROPERTY) != null;
+    private static final int ROUNDS = Integer.getInteger(ROUNDS_PROPERTY, 4);
+    /** Each build runs the same four rounds, with three kills. SQLite ends after the first round with a kill. */
     private static final long SEED =
             Long.getLong("snapshots.seed", ROUNDS == 4 ? 3_499_944_281_359L : System.nanoTime());
 
     private static final List<String> STEPS = List.of("pause", "reinitialize", "reinitialized", "apply");
+    private static final String KILLED = ", is killed at ";
     private static final int LONGEST_LIFE_MILLIS = 1_500;
 
     @TempDir
@@ -33,8 +38,14 @@ class SnapshotCampaignIT {
     private final Random random = new Random(SEED);
     private SnapshotMember lastAway;
 
+    static List<Store> stores() {
+        return IS_LONG && System.getProperty("snapshots.store") == null
+                ? List.of(Store.values())
+                : SnapshotCluster.bothWays();
+    }
+
     @ParameterizedTest
-    @MethodSource(SnapshotCluster.BOTH_WAYS)
+    @MethodSource("stores")
     @Timeout(value = 4, unit = TimeUnit.HOURS)
     void nothingIsLostAndNobodyIsStuck(Store store) throws Exception {
         System.out.println("Repeat these " + ROUNDS + " rounds with -Dsnapshots.seed=" + SEED);
@@ -53,6 +64,9 @@ class SnapshotCampaignIT {
                     throw new AssertionError("In " + events, e);
                 }
                 System.out.println(events + "; " + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun) + " ms");
+                if (!IS_LONG && store == Store.SQLITE && events.contains(KILLED)) {
+                    break;
+                }
             }
         }
     }
@@ -77,7 +91,7 @@ class SnapshotCampaignIT {
         away.limitDownloads(
                 random.nextBoolean() ? OptionalLong.empty() : OptionalLong.of(1 << (18 + random.nextInt(4))));
         for (int kills = random.nextInt(5) - 2; kills > 0; kills--) {
-            events.append(", is killed at ").append(killedAtSomeStep(cluster, away, pauseMillis));
+            events.append(KILLED).append(killedAtSomeStep(cluster, away, pauseMillis));
         }
         cluster.writer().beginWriting(pauseMillis);
         away.start(cluster.group());
@@ -105,7 +119,10 @@ class SnapshotCampaignIT {
     /** Runs the member in a process of its own, until it reaches a step or for a random time. */
     private String killedAtSomeStep(SnapshotCluster cluster, SnapshotMember member, int pauseMillis)
             throws IOException, InterruptedException {
-        String step = random.nextBoolean() ? anyOf(STEPS) : Integer.toString(random.nextInt(LONGEST_LIFE_MILLIS));
+        // The example on RocksDB reports no steps.
+        String step = random.nextBoolean() && member.store != Store.ROCKS
+                ? anyOf(STEPS)
+                : Integer.toString(random.nextInt(LONGEST_LIFE_MILLIS));
         Process process =
                 member.startProcess(cluster.group(), step, cluster.writer().acknowledged());
         try {

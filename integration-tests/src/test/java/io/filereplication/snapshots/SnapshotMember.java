@@ -218,8 +218,8 @@ final class SnapshotMember implements AutoCloseable {
         List<String> command = MemberProcess.java();
         command.addAll(List.of(
                 "-Dsnapshots.store=" + store,
-                // A killed process cannot delete SQLite's native library.
-                "-Dorg.sqlite.tmpdir=" + directory.getParent(),
+                // A killed process cannot delete the native libraries of SQLite and RocksDB.
+                "-Djava.io.tmpdir=" + directory.getParent(),
                 MemberProcess.class.getName(),
                 directory.toString(),
                 lastStep,
