@@ -24,12 +24,11 @@ class SnapshotCampaignIT {
 
     private static final boolean IS_LONG = System.getProperty(ROUNDS_PROPERTY) != null;
     private static final int ROUNDS = Integer.getInteger(ROUNDS_PROPERTY, 4);
-    /** Each build runs the same four rounds, with three kills. SQLite ends after the first round with a kill. */
+    /** Each build runs the same four rounds, with three kills. SQLite has one round, with a kill after its database was replaced. */
     private static final long SEED =
             Long.getLong("snapshots.seed", ROUNDS == 4 ? 3_499_944_281_359L : System.nanoTime());
 
     private static final List<String> STEPS = List.of("pause", "reinitialize", "reinitialized", "apply");
-    private static final String KILLED = ", is killed at ";
     private static final int LONGEST_LIFE_MILLIS = 1_500;
 
     @TempDir
@@ -37,6 +36,7 @@ class SnapshotCampaignIT {
 
     private final Random random = new Random(SEED);
     private SnapshotMember lastAway;
+    private boolean isBrief;
 
     static List<Store> stores() {
         return IS_LONG && System.getProperty("snapshots.store") == null
@@ -48,10 +48,12 @@ class SnapshotCampaignIT {
     @MethodSource("stores")
     @Timeout(value = 4, unit = TimeUnit.HOURS)
     void nothingIsLostAndNobodyIsStuck(Store store) throws Exception {
-        System.out.println("Repeat these " + ROUNDS + " rounds with -Dsnapshots.seed=" + SEED);
+        isBrief = !IS_LONG && store == Store.SQLITE;
+        int rounds = isBrief ? 1 : ROUNDS;
+        System.out.println("Repeat these " + rounds + " rounds with -Dsnapshots.seed=" + SEED);
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
             cluster.writer().write(20);
-            for (int round = 1; round <= ROUNDS; round++) {
+            for (int round = 1; round <= rounds; round++) {
                 long begun = System.nanoTime();
                 String events = "round " + round + " of seed " + SEED;
                 try {
@@ -64,9 +66,6 @@ class SnapshotCampaignIT {
                     throw new AssertionError("In " + events, e);
                 }
                 System.out.println(events + "; " + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun) + " ms");
-                if (!IS_LONG && store == Store.SQLITE && events.contains(KILLED)) {
-                    break;
-                }
             }
         }
     }
@@ -90,8 +89,8 @@ class SnapshotCampaignIT {
         int pauseMillis = random.nextInt(30);
         away.limitDownloads(
                 random.nextBoolean() ? OptionalLong.empty() : OptionalLong.of(1 << (18 + random.nextInt(4))));
-        for (int kills = random.nextInt(5) - 2; kills > 0; kills--) {
-            events.append(KILLED).append(killedAtSomeStep(cluster, away, pauseMillis));
+        for (int kills = isBrief ? 1 : random.nextInt(5) - 2; kills > 0; kills--) {
+            events.append(", is killed at ").append(killedAtSomeStep(cluster, away, pauseMillis));
         }
         cluster.writer().beginWriting(pauseMillis);
         away.start(cluster.group());
@@ -123,6 +122,9 @@ class SnapshotCampaignIT {
         String step = random.nextBoolean() && member.store != Store.ROCKS
                 ? anyOf(STEPS)
                 : Integer.toString(random.nextInt(LONGEST_LIFE_MILLIS));
+        if (isBrief) {
+            step = "reinitialize";
+        }
         Process process =
                 member.startProcess(cluster.group(), step, cluster.writer().acknowledged());
         try {
