@@ -84,6 +84,8 @@ class NetworkNamespaceIT {
         Process second = startSecond(group);
         try (FileReplicationNode first = NamespacedNode.build(1, directory, group, network)) {
             first.start();
+            // On a busy machine, the second JVM may need longer to start than a put waits.
+            await().atMost(TIMEOUT).until(() -> first.group().fullyCaughtUp());
             put(first, "before", new byte[100]);
             awaitOnSecond("before", new byte[100]);
             first.limitOutgoing(OptionalLong.of(8 * MIB), OptionalLong.empty());
