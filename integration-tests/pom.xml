@@ -252,6 +252,10 @@
         <benchmark />
         <benchmark.quick>false</benchmark.quick>
         <benchmark.node.options />
+        <links.rows />
+        <links.nodes />
+        <links.mbit />
+        <links.mb />
       </properties>
       <build>
         <plugins>
@@ -271,7 +275,7 @@
                     <LC_ALL>C.UTF-8</LC_ALL>
                   </environmentVariables>
                   <inheritIo>true</inheritIo>
-                  <commandlineArgs>-Dbenchmark.quick=${benchmark.quick} "-Dbenchmark.node.options=${benchmark.node.options}" -classpath %classpath io.filereplication.benchmark.Benchmarks ${benchmark}</commandlineArgs>
+                  <commandlineArgs>-Dbenchmark.quick=${benchmark.quick} "-Dbenchmark.node.options=${benchmark.node.options}" -Dlinks.rows=${links.rows} -Dlinks.nodes=${links.nodes} -Dlinks.mbit=${links.mbit} -Dlinks.mb=${links.mb} -classpath %classpath io.filereplication.benchmark.Benchmarks ${benchmark}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

@@ -68,7 +68,8 @@ final class Alternatives implements AutoCloseable {
         iperf = isInstalled("iperf3") ? startIperf(directory) : null;
     }
 
-    private static boolean isInstalled(String tool) {
+    /** Prints a line if the tool is missing. */
+    static boolean isInstalled(String tool) {
         for (String directory :
                 List.of("/usr/bin", "/bin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/local/sbin")) {
             if (Files.isExecutable(Path.of(directory, tool))) {

@@ -13,6 +13,7 @@ public final class Benchmarks {
             "small-files",
             "tree",
             "latency",
+            "links",
             "snapshots",
             "large-snapshot",
             "large-manifest");
@@ -48,6 +49,7 @@ public final class Benchmarks {
             case "tree" -> new TreeBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
+            case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();
             case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();

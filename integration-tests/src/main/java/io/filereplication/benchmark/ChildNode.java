@@ -14,37 +14,42 @@ final class ChildNode {
     private final Workspace workspace;
     private final String peer;
     private final Path home;
-    private final List<String> arguments;
+    private final List<String> command;
     private final ChildProcess process;
 
     /**
      * Starts the node.
      *
      * @param home the node's directory, which is created
-     * @param peer {@code id,raft-port,stream-port}
+     * @param peer the node in the form of {@link NodeMain}
      * @param founders the group's initial members in the same form. Empty if the node joins later
+     * @param launcher the words before the node's command
      */
-    ChildNode(Workspace workspace, Path home, Path secret, String peer, List<String> founders) throws IOException {
-        this(workspace, Files.createDirectories(home), peer, arguments(home, secret, peer, founders));
+    ChildNode(Workspace workspace, Path home, Path secret, String peer, List<String> founders, List<String> launcher)
+            throws IOException {
+        this(workspace, Files.createDirectories(home), peer, command(home, secret, peer, founders, launcher));
     }
 
-    private ChildNode(Workspace workspace, Path home, String peer, List<String> arguments) throws IOException {
+    private ChildNode(Workspace workspace, Path home, String peer, List<String> command) throws IOException {
         this.workspace = workspace;
         this.peer = peer;
         this.home = home;
-        this.arguments = arguments;
-        this.process = new ChildProcess(workspace, OPTIONS, NodeMain.class, arguments, home.resolve("log"));
+        this.command = command;
+        this.process = new ChildProcess(workspace, command, home.resolve("log"));
     }
 
-    private static List<String> arguments(Path home, Path secret, String peer, List<String> founders) {
+    private static List<String> command(
+            Path home, Path secret, String peer, List<String> founders, List<String> launcher) {
         List<String> arguments = new ArrayList<>(List.of(home.toString(), secret.toString(), peer));
         arguments.addAll(founders);
-        return arguments;
+        List<String> command = new ArrayList<>(launcher);
+        command.addAll(Workspace.java(OPTIONS, NodeMain.class, arguments));
+        return command;
     }
 
     /** Starts the node again after its {@link #end}. */
     ChildNode again() throws IOException {
-        return new ChildNode(workspace, home, peer, arguments);
+        return new ChildNode(workspace, home, peer, command);
     }
 
     /** JVM options of every node, with those of {@code fr node} for the compiler. {@code -Dbenchmark.node.options} adds options, for example for a profiler. */
@@ -116,7 +121,12 @@ final class ChildNode {
         done("forget");
     }
 
-    /** Pauses pulling until {@link #resumeNanos}. */
+    /** Pauses pulling on a node that may not be a member yet. */
+    void pauseAtOnce() throws IOException {
+        done("pause now");
+    }
+
+    /** Waits until the node has applied the log, and pauses pulling until {@link #resumeNanos}. */
     void pause() throws IOException {
         done("pause");
     }
@@ -151,6 +161,10 @@ final class ChildNode {
         if (!reply.equals("ok")) {
             throw new IOException("'" + command + "' was answered " + reply);
         }
+    }
+
+    void kill() throws InterruptedException {
+        process.kill();
     }
 
     void end() throws InterruptedException {

@@ -26,10 +26,14 @@ final class ChildProcess {
     /** Starts {@code main} and writes its log to {@code log}. */
     ChildProcess(Workspace workspace, List<String> options, Class<?> main, List<String> arguments, Path log)
             throws IOException {
+        this(workspace, Workspace.java(options, main, arguments), log);
+    }
+
+    /** Starts {@code command} and writes its log to {@code log}. */
+    ChildProcess(Workspace workspace, List<String> command, Path log) throws IOException {
         this.workspace = workspace;
         this.log = log;
-        this.process = workspace.start(
-                new ProcessBuilder(Workspace.java(options, main, arguments)).redirectError(log.toFile()));
+        this.process = workspace.start(new ProcessBuilder(command).redirectError(log.toFile()));
         this.requests = process.outputWriter(StandardCharsets.UTF_8);
         this.replies = process.inputReader(StandardCharsets.UTF_8);
     }

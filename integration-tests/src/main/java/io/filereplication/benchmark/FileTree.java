@@ -48,6 +48,12 @@ record FileTree(int files, LongUnaryOperator size) {
         });
     }
 
+    /** The same files, each shrunk or grown by the factor that gives about {@code totalBytes}. */
+    FileTree scaledTo(long totalBytes) {
+        double factor = (double) totalBytes / bytes();
+        return new FileTree(files, number -> Math.max(1, Math.round(size.applyAsLong(number) * factor)));
+    }
+
     long bytes() {
         return LongStream.range(0, files).map(size).sum();
     }

@@ -33,6 +33,7 @@ import org.jspecify.annotations.Nullable;
  *   published COUNT        waits until COUNT files were published on this node since the last call: time of the last one
  *   forget                 resets the count of published files
  *   pause, resume          pauses or resumes pulling: time
+ *   pause now              pauses without waiting until the log is applied
  *   members PEER ...       changes the group's members: time of the request
  *   commits RATE, end      begins or ends commits: p50, p99 and maximum in milliseconds, and the number of commits
  *   memory                 peak bytes of direct memory and of heap since the last call
@@ -69,7 +70,9 @@ final class NodeCommands {
                 yield "ok";
             }
             case "pause" -> {
-                var unused = node.files().awaitCurrent().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+                if (arguments.isEmpty()) {
+                    var unused = node.files().awaitCurrent().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+                }
                 node.group().pausePulling();
                 yield "ok";
             }

@@ -14,11 +14,14 @@ final class NodeGroup implements AutoCloseable {
 
     private final Workspace workspace;
     private final Path directory;
+    private final Hosts hosts;
     private final Path secret;
     private final List<ChildNode> nodes = new ArrayList<>();
     private ChildNode leader;
 
-    private NodeGroup(Workspace workspace, Path directory, int size) throws IOException, InterruptedException {
+    private NodeGroup(Workspace workspace, Path directory, int size, Hosts hosts)
+            throws IOException, InterruptedException {
+        this.hosts = hosts;
         this.workspace = workspace;
         this.directory = directory;
         this.secret = Files.createFile(
@@ -27,7 +30,7 @@ final class NodeGroup implements AutoCloseable {
         Files.writeString(secret, "benchmark:" + "5a".repeat(32) + "\n");
         List<String> peers = new ArrayList<>();
         for (int i = 0; i < size; i++) {
-            peers.add(ChildNode.newPeer(i));
+            peers.add(hosts.peer(i));
         }
         for (String peer : peers) {
             add(peer, peers);
@@ -37,11 +40,23 @@ final class NodeGroup implements AutoCloseable {
 
     /** Starts {@code size} nodes below {@code directory} and waits for a leader. */
     static NodeGroup start(Workspace workspace, Path directory, int size) throws IOException, InterruptedException {
-        return new NodeGroup(workspace, directory, size);
+        return start(workspace, directory, size, Hosts.LOOPBACK);
+    }
+
+    /** Starts the nodes on the first {@code size} of these hosts. */
+    static NodeGroup start(Workspace workspace, Path directory, int size, Hosts hosts)
+            throws IOException, InterruptedException {
+        return new NodeGroup(workspace, directory, size, hosts);
     }
 
     private ChildNode add(String peer, List<String> founders) throws IOException {
-        ChildNode node = new ChildNode(workspace, directory.resolve("node-" + nodes.size()), secret, peer, founders);
+        ChildNode node = new ChildNode(
+                workspace,
+                directory.resolve("node-" + nodes.size()),
+                secret,
+                peer,
+                founders,
+                hosts.launcher(nodes.size()));
         nodes.add(node);
         return node;
     }
@@ -84,7 +99,7 @@ final class NodeGroup implements AutoCloseable {
 
     /** Starts a node without files and without a group, and waits until it listens. */
     ChildNode newNode() throws IOException {
-        ChildNode node = add(ChildNode.newPeer(nodes.size()), List.of());
+        ChildNode node = add(hosts.peer(nodes.size()), List.of());
         MemoryPeaks.Peaks unused = node.memoryPeaks();
         return node;
     }
@@ -92,6 +107,18 @@ final class NodeGroup implements AutoCloseable {
     /** Adds all started nodes to the group. Returns the time of the request. */
     long joinAllNanos() throws IOException {
         return leader.membersNanos(nodes.stream().map(ChildNode::peer).toList());
+    }
+
+    /** Removes the node that joined last from the group, and ends its process. */
+    void remove(ChildNode node) throws IOException, InterruptedException {
+        nodes.remove(node);
+        long unused = joinAllNanos();
+        node.end();
+    }
+
+    /** The number of the node's host. */
+    int numberOf(ChildNode node) {
+        return nodes.indexOf(node);
     }
 
     @Override

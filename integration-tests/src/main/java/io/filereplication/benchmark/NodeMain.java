@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.PrintStream;
@@ -16,11 +17,13 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The main class of a node process: {@code NodeMain DIRECTORY SECRET SELF PEER...}. A peer is {@code id,raft-port,stream-port}. Without
- * peers, the node waits until the group adds it. It runs {@link NodeCommands} until standard input ends.
+ * The main class of a node process: {@code NodeMain DIRECTORY SECRET SELF PEER...}. A peer is {@code id,raft-port,stream-port}, with
+ * {@code ,host} behind it unless it is on loopback. Without peers, the node waits until the group adds it. It runs {@link NodeCommands} until standard input ends.
  */
 final class NodeMain {
     static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));
+
+    private static final String LOOPBACK = "127.0.0.1";
 
     private NodeMain() {}
 
@@ -32,17 +35,23 @@ final class NodeMain {
         for (String founder : List.of(args).subList(3, args.length)) {
             founders.add(peer(founder));
         }
+        RaftPeer self = peer(args[2]);
+        RaftProperties properties = properties();
+        FileReplicationNode.Builder builder = FileReplicationNode.newBuilder();
+        if (self.getAddress().startsWith(LOOPBACK)) {
+            builder.setCopies(1); // the others then pull the file, and pulling is measured
+        } else {
+            properties.setBoolean(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, true);
+        }
         PublishedFiles published = new PublishedFiles();
         try (MemoryPeaks memory = new MemoryPeaks();
-                FileReplicationNode node = FileReplicationNode.newBuilder()
-                        .setPeer(peer(args[2]))
+                FileReplicationNode node = builder.setPeer(self)
                         .setGroup(RaftGroup.valueOf(GROUP, founders))
                         .setStorageRoot(directory.resolve("files"))
                         .setRaftDirectory(directory.resolve("raft"))
                         .setSecrets(ClusterSecrets.fromFile(Path.of(args[1])))
-                        .setProperties(properties())
+                        .setProperties(properties)
                         .setEvents(published)
-                        .setCopies(1) // the others then pull the file, and pulling is measured
                         .build()) {
             NodeCommands commands = new NodeCommands(node, published, memory);
             node.start();
@@ -53,10 +62,11 @@ final class NodeMain {
 
     static RaftPeer peer(String text) {
         String[] parts = text.split(",", -1);
+        String host = parts.length > 3 ? parts[3] : LOOPBACK;
         return RaftPeer.newBuilder()
                 .setId(parts[0])
-                .setAddress("127.0.0.1:" + parts[1])
-                .setDataStreamAddress("127.0.0.1:" + parts[2])
+                .setAddress(host + ":" + parts[1])
+                .setDataStreamAddress(host + ":" + parts[2])
                 .build();
     }
 

@@ -1,0 +1,142 @@
+package io.filereplication.benchmark;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * Hosts on one switch, each in its own network namespace behind a link that {@code tc tbf} limits in both directions. The hosts have no
+ * route to anything else. Needs root and Linux.
+ *
+ * <p>The namespaces have no names. Each is held by a process that ends with its standard input, so the kernel removes the namespaces and
+ * their links even if the benchmark is killed. Not thread-safe.
+ */
+final class ShapedNetwork implements Hosts, AutoCloseable {
+    /** A full Ethernet frame has 1,514 bytes, of which 1,448 are the payload of TCP. */
+    private static final double PAYLOAD_SHARE = 1448.0 / 1514;
+
+    private static final List<String> TOOLS = List.of("ip", "tc", "unshare", "nsenter", "setpriv");
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final int RECEIVED_COLUMN = 0;
+    private static final int SENT_COLUMN = 8;
+
+    private final Workspace workspace;
+    private final Process networkSwitch;
+    private final List<Process> hosts = new ArrayList<>();
+
+    /** Creates a switch without hosts. */
+    ShapedNetwork(Workspace workspace) throws IOException, InterruptedException {
+        this.workspace = workspace;
+        this.networkSwitch = newNamespace(workspace);
+        run(networkSwitch, "ip link add name switch0 up type bridge");
+    }
+
+    /** True if this process can create namespaces. Otherwise prints the reason. */
+    static boolean isAvailable(Workspace workspace) throws InterruptedException {
+        if (!TOOLS.stream().allMatch(Alternatives::isInstalled)) {
+            return false;
+        }
+        try {
+            workspace.end(newNamespace(workspace));
+            return true;
+        } catch (IOException e) {
+            System.err.println("The benchmark links needs root, and is left out. " + e.getMessage());
+            return false;
+        }
+    }
+
+    /** The time that {@code bytes} of payload need on a link of this rate. */
+    static double secondsFor(long bytes, double mbit) {
+        return bytes * 8 / (mbit * 1e6 * PAYLOAD_SHARE);
+    }
+
+    private static Process newNamespace(Workspace workspace) throws IOException, InterruptedException {
+        Process holder = workspace.start(
+                new ProcessBuilder("unshare", "--net", "sh", "-c", "echo ready; exec cat").redirectErrorStream(true));
+        String line = holder.inputReader(StandardCharsets.UTF_8).readLine();
+        if (!"ready".equals(line)) {
+            workspace.end(holder);
+            throw new IOException("Cannot create a network namespace: " + line);
+        }
+        return holder;
+    }
+
+    /** Adds a host behind a link of this rate. Hosts are numbered from 0. */
+    void addHost(double mbit) throws IOException, InterruptedException {
+        int number = hosts.size();
+        Process host = newNamespace(workspace);
+        hosts.add(host);
+        run(networkSwitch, "ip link add port" + number + " type veth peer name eth0 netns " + host.pid());
+        run(networkSwitch, "ip link set port" + number + " master switch0 up");
+        run(host, "ip address add " + address(number) + "/24 dev eth0");
+        run(host, "ip link set eth0 up");
+        run(host, "ip link set lo up");
+        limit(number, mbit);
+    }
+
+    /** Sets the rate of a host's link. */
+    void limit(int number, double mbit) throws IOException, InterruptedException {
+        String bucket = " root tbf rate " + Math.round(mbit * 1_000) + "kbit burst 256k latency 20ms";
+        run(networkSwitch, "tc qdisc replace dev port" + number + bucket);
+        run(hosts.get(number), "tc qdisc replace dev eth0" + bucket);
+    }
+
+    String address(int number) {
+        return "10.77.0." + (number + 1);
+    }
+
+    @Override
+    public String peer(int number) {
+        return "n" + number + ",6001,6002," + address(number);
+    }
+
+    @Override
+    public List<String> launcher(int number) {
+        return enter(hosts.get(number));
+    }
+
+    /** The kernel kills the command when the thread that started it ends, because the command would keep the namespace. */
+    private static List<String> enter(Process holder) {
+        return List.of("setpriv", "--pdeathsig", "KILL", "nsenter", "--net", "--target", Long.toString(holder.pid()));
+    }
+
+    private void run(Process holder, String command) throws IOException, InterruptedException {
+        String unused = workspace.run(
+                Stream.concat(enter(holder).stream(), Stream.of(command.split(" ", -1)))
+                        .toList(),
+                null,
+                TIMEOUT);
+    }
+
+    long sentBytes(int number) throws IOException {
+        return counter(number, SENT_COLUMN);
+    }
+
+    long receivedBytes(int number) throws IOException {
+        return counter(number, RECEIVED_COLUMN);
+    }
+
+    private long counter(int number, int column) throws IOException {
+        Path counters = Path.of("/proc", Long.toString(hosts.get(number).pid()), "net", "dev");
+        for (String line : Files.readAllLines(counters)) {
+            String[] parts = line.split(":", -1);
+            if (parts[0].trim().equals("eth0")) {
+                return Long.parseLong(parts[1].trim().split(" +", -1)[column]);
+            }
+        }
+        throw new IOException(counters + " has no line for eth0");
+    }
+
+    @Override
+    public void close() throws InterruptedException {
+        for (Process host : hosts) {
+            workspace.end(host);
+        }
+        workspace.end(networkSwitch);
+    }
+}
