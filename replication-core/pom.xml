@@ -185,6 +185,9 @@
       <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify -->
       <id>simulation</id>
       <properties>
+        <simulation.class>SimulationMain</simulation.class>
+        <simulation.members>3,5,10,20,50</simulation.members>
+        <simulation.mb>200</simulation.mb>
         <simulation.first>1</simulation.first>
         <simulation.seeds>500</simulation.seeds>
         <simulation.told>false</simulation.told>
@@ -207,7 +210,7 @@
                   <executable>${java.home}/bin/java</executable>
                   <inheritIo>true</inheritIo>
                   <classpathScope>test</classpathScope>
-                  <commandlineArgs>-Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.SimulationMain</commandlineArgs>
+                  <commandlineArgs>-Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.members=${simulation.members} -Dsimulation.mb=${simulation.mb} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.${simulation.class}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

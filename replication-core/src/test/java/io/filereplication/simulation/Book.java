@@ -49,6 +49,17 @@ final class Book {
         return contents.computeIfAbsent(digestOf(bytes), digest -> bytes);
     }
 
+    /** New bytes of any size: {@code noiseBytes} of noise, and then zeros. */
+    byte[] newContent(int size, int noiseBytes) {
+        byte[] bytes = new byte[size];
+        for (int at = 0; at < noiseBytes; at += NOISE.length / 2) {
+            int length = Math.min(NOISE.length / 2, noiseBytes - at);
+            System.arraycopy(NOISE, random.nextInt(NOISE.length / 2), bytes, at, length);
+        }
+        ByteBuffer.wrap(bytes).putInt(made++);
+        return contents.computeIfAbsent(digestOf(bytes), digest -> bytes);
+    }
+
     static Sha256 digestOf(byte[] bytes) {
         PrefixHasher hasher = new PrefixHasher();
         hasher.update(ByteBuffer.wrap(bytes));

@@ -170,6 +170,11 @@ final class Checks {
         observe(node, path);
     }
 
+    /** A disk returns wrong bytes, which peers may get to see. */
+    void misreads() {
+        anythingRotted = true;
+    }
+
     private byte @Nullable [] observe(SimulatedNode node, FilePath path) {
         byte[] bytes = node.disk().bytes(path.value());
         if (bytes == null) {

@@ -54,6 +54,15 @@ final class Ending {
         if (unrest == null && world.faults().below(ONE_WAITS_FOR_A_DAY) == 0) {
             unrest = waitForADay();
         }
+        close(unrest);
+    }
+
+    /** The ending of a cluster in which nothing is left to mend. */
+    void rest() {
+        close(comeToRest());
+    }
+
+    private void close(@Nullable String unrest) {
         if (unrest != null) {
             world.checks().violated(world.nodes().get(0), RESTLESS + unrest);
         }

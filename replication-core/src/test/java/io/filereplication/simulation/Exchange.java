@@ -1,6 +1,7 @@
 package io.filereplication.simulation;
 
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.serve.AnswerChannel;
 import java.io.IOException;
@@ -27,6 +28,7 @@ final class Exchange implements PeerTransport.Response {
     private final SimulatedNode client;
     private final SimulatedNode server;
     private final SimulatedProcess serving;
+    private final Links.Connection connection;
     private final Consumer<Exchange> onClose;
     private final List<Message> underWay = new ArrayList<>();
     private final Signal changed = new Signal();
@@ -38,6 +40,8 @@ final class Exchange implements PeerTransport.Response {
     private boolean broken;
     private boolean closed;
     private int openPackets;
+    /** Messages that have not passed the links yet. The sender waits for one before it sends the next. */
+    private int onLinks;
 
     /** A message under way, and what happened to it. */
     private static final class Message {
@@ -58,6 +62,7 @@ final class Exchange implements PeerTransport.Response {
             Network network,
             SimulatedNode client,
             SimulatedNode server,
+            Lane lane,
             Consumer<Exchange> onClose) {
         this.kernel = kernel;
         this.faults = faults;
@@ -65,6 +70,7 @@ final class Exchange implements PeerTransport.Response {
         this.client = client;
         this.server = server;
         this.serving = server.process();
+        this.connection = new Links.Connection(server.id(), client.id(), lane);
         this.onClose = onClose;
     }
 
@@ -90,7 +96,7 @@ final class Exchange implements PeerTransport.Response {
         if (mayWait) {
             kernel.step("answer", message.remaining());
         }
-        while (mayWait && !closed && !broken && underWay.size() >= WINDOW) {
+        while (mayWait && !broken && (onLinks > 0 || (!closed && underWay.size() >= WINDOW))) {
             try {
                 kernel.awaitInterruptibly(changed, -1);
             } catch (InterruptedException e) {
@@ -101,13 +107,22 @@ final class Exchange implements PeerTransport.Response {
         if (broken) {
             throw new IOException("The connection broke");
         }
-        if (closed) {
-            return; // as over Ratis: closing the input does not stop the server
-        }
         byte[] bytes = new byte[message.remaining()];
         message.duplicate().get(bytes);
-        put(bytes);
-        kernel.signal(changed);
+        onLinks++;
+        network.links().carry(connection, bytes.length, this::isDropped, () -> {
+            onLinks--;
+            if (!closed
+                    && !broken
+                    && !serving.hasEnded()) { // as over Ratis: closing the input does not stop the server
+                put(bytes);
+            }
+            kernel.signal(changed);
+        });
+    }
+
+    private boolean isDropped() {
+        return broken || serving.hasEnded() || client.process().hasEnded() || network.isCut(client.id(), server.id());
     }
 
     private void put(byte[] bytes) {
@@ -169,7 +184,7 @@ final class Exchange implements PeerTransport.Response {
                 }
                 continue;
             }
-            if (first == null && ended) {
+            if (first == null && ended && onLinks == 0) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, server.id() + ": the answer ended");
             }
             if (first == null && serving.hasEnded()) {

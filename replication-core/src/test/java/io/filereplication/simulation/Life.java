@@ -59,6 +59,8 @@ final class Life {
     private static final Set<PullProbe.State> IN_FLIGHT =
             EnumSet.of(PullProbe.State.FETCHING, PullProbe.State.PUBLISHING);
     private static final int SERVING = 8;
+    /** With the default limits, serving and hold requests do not lack threads. */
+    private static final int MANY_THREADS = 64;
     /** So many fetches for other members are seldom exceeded. */
     private static final int HOLDING = 3;
 
@@ -75,6 +77,7 @@ final class Life {
     private final VirtualScheduler scheduler;
     private final SimulatedManifest manifest;
     private final ApplyLoop apply;
+    private final boolean isSmall;
     private final PullerConfig config;
     private final BandwidthLimits<NodeId> incoming;
     private final BandwidthLimits<NodeId> outgoing;
@@ -103,11 +106,12 @@ final class Life {
         this.world = node.world();
         this.kernel = world.kernel();
         this.process = node.process();
+        this.isSmall = world.variant().hasSmallLimits();
         this.config = world.variant()
-                .config(settings().filter((path, attributes) -> node.wants(path)))
+                .config((isSmall ? settings() : PullerConfig.defaults()).filter((path, attributes) -> node.wants(path)))
                 .selfNodeId(node.id())
                 .build();
-        this.scheduler = new VirtualScheduler(kernel, process, config.threads());
+        this.scheduler = new VirtualScheduler(kernel, process, config.threads() + (isSmall ? 0 : MANY_THREADS));
         this.incoming = new BandwidthLimits<>(scheduler);
         this.outgoing = new BandwidthLimits<>(scheduler);
         this.meter = new Meter(kernel, config.workers() + 1 + HOLDING);
@@ -177,7 +181,7 @@ final class Life {
                 members,
                 made::verifySoon,
                 made::hold,
-                new ServeCapacity(new ServeConfig(2, 2, 1), outgoing, scheduler),
+                new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());
         ManifestListener listener = application.after(world.variant().listener(made, node));
         kernel.spawn(process, "apply", () -> apply.run(listener, made));
@@ -232,12 +236,14 @@ final class Life {
         AuthenticatedFetcher real = new AuthenticatedFetcher(
                 credentials(),
                 transport,
-                new FetchConfig(
-                        Duration.ofSeconds(2),
-                        Duration.ofSeconds(3),
-                        Duration.ofSeconds(3),
-                        config.progressTimeout(),
-                        Duration.ofMinutes(1)),
+                isSmall
+                        ? new FetchConfig(
+                                Duration.ofSeconds(2),
+                                Duration.ofSeconds(3),
+                                Duration.ofSeconds(3),
+                                config.progressTimeout(),
+                                Duration.ofMinutes(1))
+                        : FetchConfig.defaults(),
                 incoming,
                 health,
                 scheduler,
@@ -251,7 +257,7 @@ final class Life {
                 watched.watchingPeers(real),
                 health,
                 scheduler,
-                HOLD_TIMEOUT,
+                isSmall ? HOLD_TIMEOUT : config.progressTimeout(),
                 NodeLog.of(node.id(), GROUP, scheduler));
         PullerPeers peers = new PullerPeers(
                 watched,
@@ -343,7 +349,7 @@ final class Life {
     /** Answers a request on a thread of its own; a server that is not there yet answers nothing. */
     void serve(ByteBuffer request, Exchange exchange) {
         FileServer answering = server;
-        if (answering == null || serving >= SERVING) {
+        if (answering == null || serving >= (isSmall ? SERVING : MANY_THREADS)) {
             exchange.breakOff();
             return;
         }
@@ -367,7 +373,12 @@ final class Life {
 
     /** Writes new content and registers it, as the application's put does. Blocks. */
     void put(FilePath path, byte[] content) {
-        keepAndRegister(world.proposalNanos(), () -> {
+        put(path, content, world.proposalNanos());
+    }
+
+    /** The same with a proposal that takes so long. */
+    void put(FilePath path, byte[] content, long proposalNanos) {
+        keepAndRegister(proposalNanos, () -> {
             try (PutFile put = files().beginPut(path, content.length)) {
                 int half = content.length / 2;
                 put.write(ByteBuffer.wrap(content, 0, half));

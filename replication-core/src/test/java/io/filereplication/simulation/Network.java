@@ -20,12 +20,19 @@ final class Network {
 
     private final Kernel kernel;
     private final Faults faults;
+    private final Links links;
     private final Map<NodeId, SimulatedNode> nodes = new TreeMap<>();
     private final Set<Set<NodeId>> cut = new HashSet<>();
 
     Network(Kernel kernel, Faults faults) {
         this.kernel = kernel;
         this.faults = faults;
+        this.links = new Links(kernel);
+    }
+
+    /** Without links, the network has no limit of bandwidth. */
+    Links links() {
+        return links;
     }
 
     void add(SimulatedNode node) {
@@ -94,7 +101,7 @@ final class Network {
             if (!target.isUp()) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, peer + " is down");
             }
-            Exchange exchange = new Exchange(kernel, faults, Network.this, self, target, open::remove);
+            Exchange exchange = new Exchange(kernel, faults, Network.this, self, target, lane, open::remove);
             open.add(exchange);
             if (faults.happens(FaultKind.REQUEST_LOST)) {
                 exchange.nothingWillCome(FaultKind.REQUEST_LOST);

@@ -56,6 +56,15 @@ final class SimulatedDisk implements Disk {
         return call(what, name, false, call);
     }
 
+    private int readBytes(String name, ByteBuffer target, Call<Integer> call) throws StorageException {
+        int count = read("read", name, call);
+        if (count > 0 && node.misreads() && !name.startsWith(JOURNAL)) {
+            int last = target.position() - 1;
+            target.put(last, (byte) (target.get(last) ^ 1));
+        }
+        return count;
+    }
+
     private <T> T call(String what, String name, boolean changes, Call<T> call) throws StorageException {
         kernel.step(what, name.hashCode());
         takeTime();
@@ -267,7 +276,7 @@ final class SimulatedDisk implements Disk {
             if (node.isSlowToVerify() && faults.below(2) == 0) {
                 lose(faults.between(1, MAX_SLOW / 2));
             }
-            return SimulatedDisk.this.read("read", name, () -> handle.read(target, position));
+            return readBytes(name, target, () -> handle.read(target, position));
         }
 
         @Override
@@ -292,7 +301,7 @@ final class SimulatedDisk implements Disk {
 
         @Override
         public int read(ByteBuffer target, long position) throws StorageException {
-            return SimulatedDisk.this.read("read", name, () -> handle.read(target, position));
+            return readBytes(name, target, () -> handle.read(target, position));
         }
 
         @Override

@@ -30,6 +30,7 @@ final class SimulatedNode {
     private @Nullable Life life;
     private boolean powerLost;
     private boolean full;
+    private boolean misreads;
     private boolean journalWillBeLost;
     private boolean journalFailed;
     private boolean filesWillBeMoved;
@@ -268,6 +269,18 @@ final class SimulatedNode {
 
     void full(boolean is) {
         full = is;
+    }
+
+    /** True if each read of a file's bytes returns a flipped bit. The bytes on the disk are right. */
+    boolean misreads() {
+        return misreads;
+    }
+
+    void misreads(boolean does) {
+        misreads = does;
+        if (does) {
+            world.checks().misreads();
+        }
     }
 
     /** Something blocks this path, and everything above and below it. Null removes the obstacle. */

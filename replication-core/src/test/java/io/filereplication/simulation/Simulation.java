@@ -1,8 +1,5 @@
 package io.filereplication.simulation;
 
-import java.io.PrintWriter;
-import java.io.StringWriter;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
 
@@ -52,15 +49,6 @@ final class Simulation {
                 new Ending(world, wanted, timeout).run();
             });
         }
-        List<String> violations = new ArrayList<>(world.checks().violations());
-        for (Throwable escaped : kernel.escaped()) {
-            StringWriter text = new StringWriter();
-            escaped.printStackTrace(new PrintWriter(text));
-            violations.add("A task ended unexpectedly: " + text);
-        }
-        if (!kernel.errors().isEmpty()) {
-            violations.add("It was logged as an error: " + String.join("\n", kernel.errors()));
-        }
         return new Outcome(
                 seed,
                 trace.hash(),
@@ -68,6 +56,6 @@ final class Simulation {
                 kernel.handovers(),
                 kernel.now(),
                 world.faults().table(),
-                violations);
+                world.violations());
     }
 }

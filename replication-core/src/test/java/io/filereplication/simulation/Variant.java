@@ -24,6 +24,11 @@ interface Variant {
         return config;
     }
 
+    /** True if queues, permits and timeouts are so small that each limit is met. Otherwise they are the defaults. */
+    default boolean hasSmallLimits() {
+        return true;
+    }
+
     /** Of 100 files, how many have several chunks: a bug in resuming shows only there. */
     default int largeFilesPercent() {
         return 3;

@@ -6,6 +6,8 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.pull.PullProbe;
 import io.filereplication.store.PendingFile;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -76,6 +78,20 @@ final class World {
 
     Checks checks() {
         return checks;
+    }
+
+    /** The violations of the checks, and the exceptions and logged errors of all tasks. */
+    List<String> violations() {
+        List<String> violations = new ArrayList<>(checks.violations());
+        for (Throwable escaped : kernel.escaped()) {
+            StringWriter text = new StringWriter();
+            escaped.printStackTrace(new PrintWriter(text));
+            violations.add("A task ended unexpectedly: " + text);
+        }
+        if (!kernel.errors().isEmpty()) {
+            violations.add("It was logged as an error: " + String.join("\n", kernel.errors()));
+        }
+        return violations;
     }
 
     Readers readers() {

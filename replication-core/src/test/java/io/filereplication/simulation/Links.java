@@ -1,0 +1,183 @@
+package io.filereplication.simulation;
+
+import io.filereplication.NodeId;
+import io.filereplication.fetch.Lane;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The links between the nodes and a switch, each with a rate in both directions. A connection carries its messages one after another.
+ * Connections share a link as TCP does at best: all get the same rate, except those that the link at their other end holds back.
+ */
+final class Links {
+    /** One of the connections between two nodes, in the direction of the responses. */
+    record Connection(NodeId from, NodeId to, Lane lane) {}
+
+    /** One direction of a link. */
+    private static final class Direction {
+        double bytesPerNano;
+        double carriedBytes;
+        /** While the rates are divided: the rate that is left, and the flows that have none yet. */
+        double spare;
+
+        int unserved;
+    }
+
+    private record Link(Direction up, Direction down) {}
+
+    private record Message(int bytes, BooleanSupplier isDropped, Runnable onEnd) {}
+
+    /** A connection that has messages to carry. */
+    private static final class Flow {
+        final List<Direction> path;
+        final Deque<Message> messages = new ArrayDeque<>();
+        /** The part of the first message that has passed. */
+        double doneBytes;
+
+        double bytesPerNano;
+
+        Flow(Direction up, Direction down) {
+            this.path = List.of(up, down);
+        }
+    }
+
+    private final Kernel kernel;
+    private final Map<NodeId, Link> links = new TreeMap<>();
+    private final Map<Connection, Flow> flows = new LinkedHashMap<>();
+    private long movedAt;
+    private Kernel.@Nullable Alarm nextEnd;
+
+    Links(Kernel kernel) {
+        this.kernel = kernel;
+    }
+
+    /** Gives the node a link, or changes its rate. */
+    void limit(NodeId node, long bytesPerSecond) {
+        move();
+        Link link = links.computeIfAbsent(node, id -> new Link(new Direction(), new Direction()));
+        link.up().bytesPerNano = bytesPerSecond / 1e9;
+        link.down().bytesPerNano = bytesPerSecond / 1e9;
+        plan();
+    }
+
+    /**
+     * Runs {@code onEnd}, which must not make a step, when the message has passed both links or was dropped. That is at once if the nodes
+     * have no links.
+     */
+    void carry(Connection connection, int bytes, BooleanSupplier isDropped, Runnable onEnd) {
+        if (links.isEmpty()) {
+            onEnd.run();
+            return;
+        }
+        move();
+        flows.computeIfAbsent(
+                        connection,
+                        c -> new Flow(link(c.from()).up(), link(c.to()).down()))
+                .messages
+                .add(new Message(bytes, isDropped, onEnd));
+        plan();
+    }
+
+    long sentBytes(NodeId node) {
+        return carriedBytes(link(node).up());
+    }
+
+    long receivedBytes(NodeId node) {
+        return carriedBytes(link(node).down());
+    }
+
+    private long carriedBytes(Direction direction) {
+        move();
+        return Math.round(direction.carriedBytes);
+    }
+
+    private Link link(NodeId node) {
+        Link link = links.get(node);
+        if (link == null) {
+            throw new IllegalStateException(node + " has no link, although other nodes have");
+        }
+        return link;
+    }
+
+    /** Accounts for the time since the last call, in which no rate has changed. */
+    private void move() {
+        long nanos = kernel.now() - movedAt;
+        movedAt = kernel.now();
+        for (Flow flow : flows.values()) {
+            double bytes = nanos * flow.bytesPerNano;
+            flow.doneBytes += bytes;
+            flow.path.forEach(direction -> direction.carriedBytes += bytes);
+        }
+    }
+
+    /** Ends the messages that have passed, divides the rates anew, and sets the alarm for the next end. */
+    private void plan() {
+        List<Message> ended = new ArrayList<>();
+        for (Flow flow : flows.values()) {
+            while (!flow.messages.isEmpty() && hasEnded(flow, flow.messages.element())) {
+                ended.add(flow.messages.remove());
+                flow.doneBytes = 0;
+            }
+        }
+        flows.values().removeIf(flow -> flow.messages.isEmpty());
+        divide();
+        if (nextEnd != null) {
+            kernel.cancel(nextEnd);
+            nextEnd = null;
+        }
+        flows.values().stream()
+                .mapToDouble(flow -> (flow.messages.element().bytes() - flow.doneBytes) / flow.bytesPerNano)
+                .min()
+                .ifPresent(nanos -> nextEnd = kernel.at((long) nanos + 1, () -> {
+                    nextEnd = null;
+                    move();
+                    plan();
+                }));
+        ended.forEach(message -> message.onEnd().run());
+    }
+
+    private static boolean hasEnded(Flow flow, Message first) {
+        return flow.doneBytes >= first.bytes() || first.isDropped().getAsBoolean();
+    }
+
+    /** Max-min fairness: the direction with the smallest share fixes the rate of its flows, and the other flows divide the rest. */
+    private void divide() {
+        List<Flow> unserved = new ArrayList<>(flows.values());
+        for (Flow flow : unserved) {
+            for (Direction direction : flow.path) {
+                direction.spare = direction.bytesPerNano;
+                direction.unserved++;
+            }
+        }
+        while (!unserved.isEmpty()) {
+            Direction narrowest = unserved.get(0).path.get(0);
+            for (Flow flow : unserved) {
+                for (Direction direction : flow.path) {
+                    narrowest = share(direction) < share(narrowest) ? direction : narrowest;
+                }
+            }
+            double share = share(narrowest);
+            for (Flow flow : List.copyOf(unserved)) {
+                if (flow.path.contains(narrowest)) {
+                    unserved.remove(flow);
+                    flow.bytesPerNano = share;
+                    for (Direction direction : flow.path) {
+                        direction.spare -= share;
+                        direction.unserved--;
+                    }
+                }
+            }
+        }
+    }
+
+    private static double share(Direction direction) {
+        return direction.spare / direction.unserved;
+    }
+}
