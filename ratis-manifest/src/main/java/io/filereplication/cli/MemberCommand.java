@@ -44,6 +44,12 @@ final class MemberCommand {
         @Option(names = "--force", description = FORCE)
         private boolean force;
 
+        @Option(
+                names = "--listener",
+                description =
+                        "Adds a listener, which has every file but no vote. The node must have been started with --role listener.")
+        private boolean listener;
+
         Add(Streams streams) {
             super(streams);
         }
@@ -58,10 +64,11 @@ final class MemberCommand {
                     .setWaitMillis(wait.toMillis())
                     .setForce(force)
                     .build();
+            RequestProto.Builder request = RequestProto.newBuilder();
             return run(
-                    RequestProto.newBuilder().setAddMember(join).build(),
+                    (listener ? request.setAddListener(join) : request.setAddMember(join)).build(),
                     finding -> {},
-                    totals -> peer.getId() + " is a member" + voters(totals));
+                    totals -> peer.getId() + (listener ? " is a listener" : " is a member") + voters(totals));
         }
     }
 

@@ -64,6 +64,16 @@ final class SettingsOptions {
     }
 
     @Option(
+            names = "--role",
+            paramLabel = "ROLE",
+            description =
+                    "The role with which this node joins: voter (default), or listener, which has every file but no vote ("
+                            + NodeKeys.ROLE + ").")
+    void role(@Nullable String role) {
+        give(NodeKeys.ROLE, role);
+    }
+
+    @Option(
             names = "--listen",
             paramLabel = "HOST[:RAFT_PORT:STREAM_PORT]",
             description =

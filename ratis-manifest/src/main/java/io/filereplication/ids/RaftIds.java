@@ -2,6 +2,7 @@ package io.filereplication.ids;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -33,5 +34,10 @@ public final class RaftIds {
 
     public static GroupId groupId(RaftGroupId id) {
         return new GroupId(id.getUuid());
+    }
+
+    /** Returns true if {@code peer} is to be a listener. In a configuration, the list that has the peer decides instead. */
+    public static boolean isListener(RaftPeer peer) {
+        return peer.getStartupRole() == RaftPeerRole.LISTENER;
     }
 }

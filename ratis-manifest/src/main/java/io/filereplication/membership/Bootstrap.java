@@ -26,15 +26,18 @@ final class Bootstrap {
     private final Set<NodeId> others;
     private final boolean isListed;
     private final boolean joins;
+    private final boolean isListener;
     private final @Nullable String formerHistory;
     private final Map<NodeId, MemberLog> responses = new TreeMap<>();
 
     /**
      * @param listed the initial members in the settings; none if the node waits to be added
      * @param joins true if the group may exist without this node. Then a silent member is awaited without a timeout
+     * @param isListener true if the node is to be a listener. It keeps its id after the loss of its log, unless the group has it as a voter
      * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
      */
-    Bootstrap(NodeId self, Collection<NodeId> listed, boolean joins, @Nullable UUID formerHistory) {
+    Bootstrap(NodeId self, Collection<NodeId> listed, boolean joins, boolean isListener, @Nullable UUID formerHistory) {
+        this.isListener = isListener;
         this.self = self;
         this.others = listed.stream().filter(id -> !id.equals(self)).collect(Collectors.toSet());
         this.isListed = !listed.isEmpty();
@@ -56,6 +59,13 @@ final class Bootstrap {
     /** {@code isTimedOut} is true if the members had enough time to respond. */
     Standing decide(boolean isTimedOut) {
         Optional<MemberLog> witness = find(reply -> reply.hasLeader() && wasMember(reply));
+        if (witness.isPresent() && isListener && !witness.get().hasRequester()) {
+            return new Standing(
+                    Kind.LOST,
+                    "This node is to be a listener, but the group began with " + self + " as a voter, as "
+                            + witness.get().id() + " confirms. Run 'member remove " + self
+                            + "' on a member, and start this node again");
+        }
         if (witness.isPresent()) {
             return new Standing(
                     Kind.LOST,
@@ -88,8 +98,9 @@ final class Bootstrap {
                 .sorted()
                 .toList();
         if (!different.isEmpty()) {
-            return waiting("waits, because " + LogIdentity.names(different)
-                    + (different.size() == 1 ? " lists" : " list") + " other members (node.peers)");
+            return waiting(
+                    "waits, because " + LogIdentity.names(different) + (different.size() == 1 ? " lists" : " list")
+                            + " other members (node.peers). A listener (node.role) does so too: the first list names only voters");
         }
         Set<NodeId> silent = new TreeSet<>(others);
         silent.removeAll(responses.keySet());
@@ -123,6 +134,9 @@ final class Bootstrap {
 
     /** A node opens its first writer session only after it has a log entry. A node that is not an initial member is added only after it has the log. */
     private boolean wasMember(MemberLog reply) {
+        if (isListener && !reply.hasVoter(self)) {
+            return false;
+        }
         if (!isIn(reply)) {
             return joins && reply.hasRequester();
         }

@@ -25,9 +25,31 @@ public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration
         return group.getPeers().stream().map(RaftIds::nodeId).toList();
     }
 
-    /** Returns false for a listener, which must be listed before the group has it, and cannot bootstrap a group. */
-    boolean votes() {
+    /** Returns true if this node is to be a listener. Once the node is a member, the group's configuration decides. */
+    public boolean isListener() {
+        return RaftIds.isListener(self) || isListedAsListener();
+    }
+
+    /** This node, with the role that it requests. */
+    public RaftPeer requester() {
+        return isListener()
+                ? RaftPeer.newBuilder(self)
+                        .setStartupRole(RaftPeerRole.LISTENER)
+                        .build()
+                : self;
+    }
+
+    /**
+     * The group with which the server starts. Ratis takes its role from this group, so a listener that waits to be added lists
+     * itself.
+     */
+    public RaftGroup groupOfServer() {
+        return group.getPeers().isEmpty() && isListener() ? RaftGroup.valueOf(group.getGroupId(), self) : group;
+    }
+
+    /** Returns true if a program has listed this node as a listener among the initial members. Such a node needs no {@link Bootstrap}. */
+    public boolean isListedAsListener() {
         RaftPeer listed = group.getPeer(self.getId());
-        return listed == null || listed.getStartupRole() != RaftPeerRole.LISTENER;
+        return listed != null && RaftIds.isListener(listed);
     }
 }

@@ -1,5 +1,6 @@
 package io.filereplication.membership;
 
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
@@ -49,12 +50,13 @@ public final class JoinHandler {
 
     /** The group that nodes join. */
     public interface Group {
-        List<RaftPeer> voters();
+        /** The voters and listeners; none if this node is in no group yet. */
+        List<RaftPeer> members();
 
         /** Returns if the node proves the secret. Otherwise throws the reason, which names the node. */
         void prove(RaftPeer joining) throws IOException, InterruptedException;
 
-        /** Makes the node a voter, in place of the members at its address, and returns the voters. {@code waiting} gets the progress. */
+        /** Makes the node a member with its startup role, in place of the members at its address, and returns the voters. {@code waiting} gets the progress. */
         List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
                 throws IOException, InterruptedException;
     }
@@ -68,6 +70,11 @@ public final class JoinHandler {
 
     /** Starts to add {@code requester} unless another node is being added, and returns the state of the request. */
     public synchronized JoinReply handle(RaftPeer requester) {
+        if (group.members().isEmpty()) {
+            return new JoinReply(
+                    "it is in no group yet. Only voters can begin a group: start them, and list them (node.peers)",
+                    false);
+        }
         if (!requester.getId().equals(joining)) {
             if (isWorking) {
                 return new JoinReply("it adds " + joining + " first", true);
@@ -104,7 +111,8 @@ public final class JoinHandler {
             List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, reason -> state(reason, true));
             log.info(
                     LOG,
-                    "added {} at {}, which asked for it{}; voters: {}",
+                    "added {}{} at {}, which asked for it{}; voters: {}",
+                    RaftIds.isListener(requester) ? "the listener " : "",
                     requester.getId(),
                     requester.getAddress(),
                     gone.isEmpty() ? "" : ", in place of " + gone,
@@ -121,8 +129,8 @@ public final class JoinHandler {
     }
 
     private List<RaftPeerId> othersAt(RaftPeer requester) {
-        return group.voters().stream()
-                .filter(voter -> voter.getAddress().equals(requester.getAddress()))
+        return group.members().stream()
+                .filter(member -> member.getAddress().equals(requester.getAddress()))
                 .map(RaftPeer::getId)
                 .filter(id -> !id.equals(requester.getId()))
                 .toList();

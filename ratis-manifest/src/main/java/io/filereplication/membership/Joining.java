@@ -143,7 +143,8 @@ public final class Joining {
             return member + " does not answer: " + Reasons.of(failure);
         }
         return reply.state().isEmpty()
-                ? member + " has a build that adds no nodes by itself: run 'member add' there"
+                ? member
+                        + " has an older build that cannot add this node by itself: upgrade it, or run 'member add' on a member"
                 : member + " says: " + reply.state();
     }
 

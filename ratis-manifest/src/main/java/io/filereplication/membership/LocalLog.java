@@ -19,6 +19,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
@@ -150,8 +151,16 @@ final class LocalLog {
                 .anyMatch(peer -> !peer.getId().equals(division.getId()));
     }
 
+    /** A listener never campaigns, so Ratis never clears its leader. Here it has none after an election timeout, like a voter. */
     boolean hasLeader() {
-        return division.getInfo().getLeaderId() != null;
+        DivisionInfo info = division.getInfo();
+        return info.getLeaderId() != null
+                && (!info.isListener()
+                        || info.getRoleInfoProto()
+                                        .getFollowerInfo()
+                                        .getLeaderInfo()
+                                        .getLastRpcElapsedTimeMs()
+                                <= division.properties().maxRpcTimeoutMs());
     }
 
     /** Returns the present position, which continues {@code before}. Returns null if the log is empty or closed. */
@@ -207,7 +216,10 @@ final class LocalLog {
                 // A process writes into its session only after it has applied the entry that opened the session.
                 session == null || session.sequence() == 0 ? RaftLog.INVALID_LOG_INDEX : session.epoch() - 1,
                 abstains,
-                commits);
+                commits,
+                division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).stream()
+                        .map(RaftIds::nodeId)
+                        .collect(Collectors.toSet()));
     }
 
     private static String text(@Nullable UUID history) {

@@ -69,7 +69,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private volatile long startNanos;
     private long startIndex;
-    /** True if the application has started this node with an empty log, or it is a listener. Such a node keeps its id. */
+    /** True if the application has started this node with an empty log, or has listed it as a listener. Such a node keeps its id. */
     private boolean isReadmitted;
     /** An index that a member has proven lost, or -1. */
     private volatile long lostIndex = -1;
@@ -152,6 +152,18 @@ public final class Participation implements ManifestListener, AutoCloseable {
     public boolean isBootstrapping() {
         update();
         return bootstrap != null;
+    }
+
+    /** Returns true while neither a log entry nor a snapshot is on the disk. */
+    public boolean hasEmptyLog() {
+        LocalLog log = local;
+        return log == null || log.isEmpty();
+    }
+
+    /** Returns true if this node has a leader, and has caught up with the log since its start. */
+    boolean isFollowing() {
+        LocalLog log = local;
+        return log != null && log.hasLeader() && host.isCurrent().getAsBoolean();
     }
 
     /** A member that reports that the group has removed this node. */
@@ -272,10 +284,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private void begin(LocalLog log) {
         startNanos = host.time().nanoTime();
         startIndex = Math.max(log.lastEntry().getIndex(), witness.formerIndex());
-        isReadmitted = enrollment == null ? log.isEmpty() : !enrollment.votes();
+        isReadmitted = enrollment == null ? log.isEmpty() : enrollment.isListedAsListener();
         Standing found = witness.examine(log);
-        if (enrollment != null && enrollment.votes() && log.isEmpty() && !found.is(Kind.LOST)) {
-            bootstrap = new Bootstrap(self, enrollment.listed(), enrollment.joins(), witness.formerHistory());
+        if (enrollment != null && !enrollment.isListedAsListener() && log.isEmpty() && !found.is(Kind.LOST)) {
+            bootstrap = new Bootstrap(
+                    self, enrollment.listed(), enrollment.joins(), enrollment.isListener(), witness.formerHistory());
         } else {
             standing = found;
         }
@@ -315,7 +328,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     private Standing rolledBack(MemberLog reply) {
-        if (isReadmitted) {
+        // A listener has promised nothing, so it keeps its id.
+        if (isReadmitted || (enrollment != null && enrollment.isListener() && !reply.hasVoter(self))) {
             return new Standing(
                     Kind.RECOVERING,
                     "The Raft directory is older than it was: " + self + " had entry " + reply.requesterIndex()

@@ -338,6 +338,9 @@ public final class FileReplicationNode implements AutoCloseable {
          * Sets this node's id and the addresses at which other members reach it: {@code address} for Raft and
          * {@code dataStreamAddress} for files. The node also listens there, unless {@code raft.grpc.server.host} and
          * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses.
+         *
+         * <p>With the startup role {@code LISTENER}, the node joins as a listener: it gets every file, but does not vote or count as a
+         * holder. Give it a group without members. A member keeps its role until it is removed.
          */
         public Builder setPeer(RaftPeer self) {
             peer = Objects.requireNonNull(self, "peer");
@@ -346,7 +349,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
         /**
          * Sets the group and its first members. A node that joins an existing group gets the group without peers. Add it with
-         * {@code setConfiguration} when it runs.
+         * {@link MemberChange#add} when it runs, or use {@link #setJoining}.
          */
         public Builder setGroup(RaftGroup members) {
             group = Objects.requireNonNull(members, "group");
@@ -468,12 +471,13 @@ public final class FileReplicationNode implements AutoCloseable {
                 survivor.finishInterrupted();
             }
             Parameters own = new OwnParameters(parameters);
+            Enrollment enrollment = new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining"));
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                     .setServerId(self.getId())
                     .setClusterName(clusterName)
                     .setProperties(settings)
                     .setParameters(own)
-                    .setEnrollment(new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining")))
+                    .setEnrollment(enrollment)
                     .addGroup(GroupSettings.of(members.getGroupId(), storage)
                             .withFilter(filter)
                             .withCopies(copies)
@@ -491,7 +495,7 @@ public final class FileReplicationNode implements AutoCloseable {
             try {
                 server = RaftServer.newBuilder()
                         .setServerId(self.getId())
-                        .setGroup(members)
+                        .setGroup(enrollment.groupOfServer())
                         .setProperties(settings)
                         .setParameters(own)
                         .setStateMachineRegistry(plugin.registry())

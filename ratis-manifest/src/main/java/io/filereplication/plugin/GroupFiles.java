@@ -109,7 +109,7 @@ final class GroupFiles {
                 context.random()));
         WriteQuorum quorum = new WriteQuorum(
                 self,
-                members,
+                members.withoutListenersBut(self),
                 manifest,
                 this::hold,
                 health,

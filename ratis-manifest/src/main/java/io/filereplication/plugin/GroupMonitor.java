@@ -6,6 +6,7 @@ import io.filereplication.membership.MembershipReport;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.ListenerFix;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
@@ -13,16 +14,20 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Polls the state of a group for which there are no events: the health of Raft, problems of the membership, and the free space. */
+/** Polls the state of a group for which there are no events: the health of Raft, the roles of listeners, problems of the membership, and the free space. */
 final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
     private static final Duration RAFT_INTERVAL = Duration.ofSeconds(1);
     private static final Duration DISK_INTERVAL = Duration.ofSeconds(10);
 
+    private final Supplier<RaftServer.@Nullable Division> division;
     private final BooleanSupplier followsLog;
     private final Puller puller;
     private final MembershipReport report;
@@ -35,6 +40,7 @@ final class GroupMonitor {
 
     GroupMonitor(GroupContext context, Manifest manifest, GroupRaft raft, Puller puller, LocalStatus status) {
         this.followsLog = () -> raft.health().problem().isEmpty() && manifest.stopped() == null;
+        this.division = context::division;
         this.puller = puller;
         this.report = raft.report();
         this.status = status;
@@ -54,6 +60,10 @@ final class GroupMonitor {
     private void pollRaft() {
         try {
             puller.followsLog(followsLog.getAsBoolean());
+            RaftServer.Division served = division.get();
+            if (served != null) {
+                ListenerFix.apply(served, scheduler::executeSoon);
+            }
             List<String> before = logged;
             logged = Stream.concat(report.exclusion().stream(), report.problems().stream())
                     .toList();

@@ -114,7 +114,7 @@ final class GroupParts implements AutoCloseable {
         LeaderDuties duties = new LeaderDuties(
                 manifest,
                 context::isLeader,
-                raft.members()::members,
+                raft.members()::voters,
                 upgrade,
                 raft.client()::handOver,
                 files.clientScheduler(),

@@ -88,7 +88,7 @@ final class GroupRaft {
         writer = new Writer(
                 self, process, manifest, client, scheduler, node.settings().writer());
         joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
-        report = new MembershipReport(participation, joining, members, manifest);
+        report = new MembershipReport(participation, enrollment, joining, members, manifest);
         health = new RaftHealth(
                 settings.group(), context.server()::started, report::exclusion, this::isJoining, context.scheduler());
     }
@@ -112,7 +112,7 @@ final class GroupRaft {
     }
 
     private Joining newJoining(Enrollment own) {
-        ByteString request = StatusMessages.requestToJoin(own.self());
+        ByteString request = StatusMessages.requestToJoin(own.requester());
         MemberTransport known = histories().transport(members::allAndListed);
         return new Joining(
                 own.joinMarker(),
@@ -143,7 +143,7 @@ final class GroupRaft {
             // A listed node with an empty log first finds out if the group exists. After a restart, a joining node may
             // have a list again.
             if (enrollment.group().getPeers().isEmpty() || !isNew) {
-                joining.begin(isNew);
+                joining.begin(isNew || (enrollment.isListedAsListener() && participation.hasEmptyLog()));
             }
         }
     }

@@ -10,15 +10,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 
 /** A group, as the {@link JoinHandler} uses it to authenticate and add a node. */
 record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
         implements JoinHandler.Group {
     @Override
-    public List<RaftPeer> voters() {
-        return raft.members().peers(RaftPeerRole.FOLLOWER);
+    public List<RaftPeer> members() {
+        return raft.members().all();
     }
 
     @Override

@@ -8,7 +8,6 @@ import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -17,7 +16,6 @@ import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.jspecify.annotations.Nullable;
@@ -89,10 +87,10 @@ public final class MemberChange {
         /** Writes a log entry that changes nothing. Returns a log index that this node has applied and that includes the entry. */
         long writeEntry() throws IOException, InterruptedException;
 
-        /** Returns the members that have not applied this log index and confirmed it to the leader, with the reasons. */
+        /** Returns the voters that have not applied this log index and confirmed it to the leader, with the reasons. */
         Map<NodeId, String> notFollowing(long index) throws InterruptedException;
 
-        /** Returns the members that do not have every wanted file that was registered up to this log index, with the reasons. */
+        /** Returns the voters that do not have every wanted file that was registered up to this log index, with the reasons. */
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
@@ -107,10 +105,14 @@ public final class MemberChange {
     record Members(List<RaftPeer> voters, List<RaftPeer> listeners) {
         @Nullable
         RaftPeer find(RaftPeerId id) {
-            return Stream.concat(voters.stream(), listeners.stream())
+            return all().stream()
                     .filter(peer -> peer.getId().equals(id))
                     .findAny()
                     .orElse(null);
+        }
+
+        List<RaftPeer> all() {
+            return Stream.concat(voters.stream(), listeners.stream()).toList();
         }
 
         /** The voters that {@code other} does not have. */
@@ -137,9 +139,13 @@ public final class MemberChange {
             if (find(joining.getId()) != null) {
                 return this;
             }
-            List<RaftPeer> more = new ArrayList<>(voters);
-            more.add(joining);
-            return new Members(more, listeners);
+            return RaftIds.isListener(joining)
+                    ? new Members(voters, with(joining, listeners))
+                    : new Members(with(joining, voters), listeners);
+        }
+
+        private static List<RaftPeer> with(RaftPeer joining, List<RaftPeer> peers) {
+            return Stream.concat(peers.stream(), Stream.of(joining)).toList();
         }
 
         Members without(RaftPeerId id) {
@@ -149,7 +155,7 @@ public final class MemberChange {
         /** With {@code joining} in place of the members at its address. */
         Members withInPlace(RaftPeer joining) {
             Members next = this;
-            for (RaftPeer peer : voters) {
+            for (RaftPeer peer : all()) {
                 if (peer.getAddress().equals(joining.getAddress())
                         && !peer.getId().equals(joining.getId())) {
                     next = next.without(peer.getId());
@@ -182,15 +188,17 @@ public final class MemberChange {
     }
 
     /**
-     * Makes a running node a voter. The node must serve the group and be in no other history of it: start it with the group's id and
+     * Makes a running node a member. The node must serve the group and be in no other history of it: start it with the group's id and
      * without members. Waits up to {@code timeout} for the node, the leader and the files.
      *
-     * <p>For a listener, which has no vote, use Ratis's own {@code setConfiguration}.
+     * <p>If the startup role of {@code joining} is {@code LISTENER}, the node becomes a listener: it gets every file, but does not vote or
+     * count as a holder. The node must have been started with that role. No file relies on a listener, so the change waits for none. To
+     * change the role of a member, remove it and add it again.
      *
      * @param joining the node's id and the addresses at which the members reach it
      * @return the voters
-     * @throws MemberChangeException if the node is not a voter, or nobody knows yet
-     * @throws IllegalArgumentException if {@code joining} lacks an address or is a listener
+     * @throws MemberChangeException if the node is not a member with this role, or nobody knows yet
+     * @throws IllegalArgumentException if {@code joining} lacks an address
      */
     public List<RaftPeer> add(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {
         return add(joining, members -> members.with(joining), timeout);
@@ -208,13 +216,11 @@ public final class MemberChange {
     private List<RaftPeer> add(RaftPeer joining, UnaryOperator<Members> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
         NodeChecks.peer(joining);
-        if (joining.getStartupRole() == RaftPeerRole.LISTENER) {
-            throw new IllegalArgumentException(joining.getId() + " is a listener: add it with setConfiguration");
-        }
         String name = joining.getId() + " at " + joining.getAddress();
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
-            RaftPeer known = members().find(joining.getId());
+            Members now = members();
+            RaftPeer known = now.find(joining.getId());
             if (known != null
                     && (!known.getAddress().equals(joining.getAddress())
                             || !known.getDataStreamAddress().equals(joining.getDataStreamAddress()))) {
@@ -224,6 +230,19 @@ public final class MemberChange {
                                 + known.getDataStreamAddress()
                                 + ". If the member has lost its log, add it under a new id. If it has moved, give every node its new"
                                 + " address (node.peers)",
+                        null);
+            }
+            if (known != null && now.listeners().contains(known) != RaftIds.isListener(joining)) {
+                throw new MemberChangeException(
+                        Kind.INVALID,
+                        joining.getId() + " is already a " + (RaftIds.isListener(joining) ? "voter" : "listener")
+                                + ". To change its role, remove it, and start it with the other role (node.role)",
+                        null);
+            }
+            if (wanted.apply(now).voters().isEmpty()) {
+                throw new MemberChangeException(
+                        Kind.INVALID,
+                        "The listener " + name + " has the address of the last voter: give it another one",
                         null);
             }
             return new Attempt(name + " was not made a member", deadline).change(wanted);
@@ -295,6 +314,13 @@ public final class MemberChange {
             while (true) {
                 Members now = members();
                 Members next = wanted.apply(now);
+                // Ratis itself waits until a new member has the log. So a new voter that responds counts for the
+                // quorum.
+                for (RaftPeer member : next.all()) {
+                    if (now.find(member.getId()) == null) {
+                        awaitResponse(member);
+                    }
+                }
                 if (!next.voters().equals(now.voters()) && !awaitSafety(now, next)) {
                     continue;
                 }
@@ -315,10 +341,6 @@ public final class MemberChange {
 
         /** Returns false if the voters have changed meanwhile. The quorum is checked last, so that its proof is fresh. */
         private boolean awaitSafety(Members now, Members next) throws MemberChangeException, InterruptedException {
-            // Ratis itself waits until a new voter has the log. So a new voter that responds counts for the quorum.
-            for (RaftPeer joining : next.votersNotIn(now)) {
-                awaitResponse(joining);
-            }
             return (isForced || awaitFiles(now, next)) && awaitQuorum(now, next);
         }
 

@@ -31,7 +31,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -171,6 +170,19 @@ final class RatisGroup implements MemberChange.Group {
                             + " has a group of its own: start it without members (--join) and with an empty Raft directory",
                     null);
         }
+        // The role of a node with a log is that of an old configuration, and says nothing about its settings.
+        boolean isListener = info.getRoleInfoProto().getRole() == RaftPeerRole.LISTENER;
+        if (!info.getLogInfoProto().hasLastEntry()
+                && !info.getLogInfoProto().hasLastSnapshot()
+                && isListener != RaftIds.isListener(joining)) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    self + " at " + joining.getAddress()
+                            + (isListener
+                                    ? " was started as a listener: add it as one (--listener), or start it as a voter (node.role)"
+                                    : " was started as a voter: start it as a listener (node.role), or add it as a voter"),
+                    null);
+        }
     }
 
     @Override
@@ -236,11 +248,11 @@ final class RatisGroup implements MemberChange.Group {
                         + " files are missing there, or it is behind"));
     }
 
-    /** Returns the members that are silent, have another history, or have a status to which {@code check} objects. */
+    /** Returns the voters that are silent, have another history, or have a status to which {@code check} objects. */
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            status.members().nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
+            status.members().voters(MEMBER_TIMEOUT).get().forEach((member, result) -> {
                 if (raft.histories().isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
                 } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {
@@ -309,9 +321,8 @@ final class RatisGroup implements MemberChange.Group {
             var unused = files.replication().awaitCurrent();
             NodeId leader = status.members().here().leader();
             if (e instanceof ReconfigurationInProgressException && leader != null) {
-                List<RaftPeerId> members = Stream.concat(present.voters().stream(), present.listeners().stream())
-                        .map(RaftPeer::getId)
-                        .toList();
+                List<RaftPeerId> members =
+                        present.all().stream().map(RaftPeer::getId).toList();
                 StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties);
             }
             throw e;

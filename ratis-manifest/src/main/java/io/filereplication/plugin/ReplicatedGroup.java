@@ -14,7 +14,9 @@ import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeStats;
+import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.Members;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
@@ -24,10 +26,14 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -41,6 +47,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Only {@link #endRound}, {@link #enableNewestFormat} and {@link #drain} block.
  */
 public final class ReplicatedGroup {
+    private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
+
     private static final Duration POLL = Duration.ofMillis(20);
 
     private final RaftGroupId id;
@@ -242,10 +250,23 @@ public final class ReplicatedGroup {
      * enabled already.
      *
      * @return the newest enabled log format
-     * @throws IOException if a member does not understand the format, or the log does not accept the entry
+     * @throws IOException if a voter or a running listener does not understand the format, or the log does not accept the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
-        return parts.upgrade().enableNow();
+        return parts.upgrade().enableNow(absentListeners());
+    }
+
+    private Set<NodeId> absentListeners() {
+        Set<NodeId> listeners = members().here().members().stream()
+                .filter(NodeStatus.Member::isListener)
+                .map(NodeStatus.Member::id)
+                .collect(Collectors.toCollection(TreeSet::new));
+        if (!listeners.isEmpty()) {
+            Map<NodeId, MemberAnswer<NodeStatus>> replies =
+                    members().nodes(LISTENER_TIMEOUT).join();
+            listeners.removeIf(id -> replies.get(id) instanceof MemberAnswer.Answered);
+        }
+        return listeners;
     }
 
     /** See {@link LocalFileReplication#surplus}. */

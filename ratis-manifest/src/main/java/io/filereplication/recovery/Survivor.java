@@ -152,6 +152,11 @@ public final class Survivor implements AutoCloseable {
         if (!log.members().isEmpty() && !log.members().contains(id().value())) {
             warnings.add(id() + " is not among the members in this log: check the node's id");
         }
+        if (RaftIds.isListener(self)) {
+            warnings.add(id()
+                    + " is a listener, so no put has waited for it, and it may lack files that a voter has. The recovery makes it"
+                    + " a voter: set node.role = voter before its start");
+        }
         Set<String> unclaimed = unclaimed(entries, journal);
         if (!unclaimed.isEmpty()) {
             warnings.add(

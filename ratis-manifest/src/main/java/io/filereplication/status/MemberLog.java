@@ -20,6 +20,7 @@ import org.jspecify.annotations.Nullable;
  * @param requesterIndex an index that the requester's log is known to have had, or -1
  * @param abstains true if the member may have lost log entries, and must not get votes
  * @param commits the first and the last committed entry of each recent term; empty from older builds
+ * @param listeners the subset of {@code members} without a vote; empty from builds up to 0.2.0
  */
 public record MemberLog(
         NodeId id,
@@ -31,7 +32,8 @@ public record MemberLog(
         boolean hasRequester,
         long requesterIndex,
         boolean abstains,
-        List<Commit> commits) {
+        List<Commit> commits,
+        Set<NodeId> listeners) {
     /**
      * A committed entry.
      *
@@ -47,6 +49,7 @@ public record MemberLog(
         Objects.requireNonNull(nextHistory, "nextHistory");
         members = Set.copyOf(members);
         commits = List.copyOf(commits);
+        listeners = Set.copyOf(listeners);
     }
 
     /** A response with the fields that builds up to 0.2.0 have. */
@@ -58,12 +61,17 @@ public record MemberLog(
             Set<NodeId> members,
             boolean hasLeader,
             boolean hasRequester) {
-        this(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of());
+        this(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
     }
 
     /** The log of a member that cannot describe it. */
     public static MemberLog unknown(NodeId member) {
         return new MemberLog(member, false, null, "", Set.of(), false, false);
+    }
+
+    /** Returns true if the member's configuration gives {@code node} a vote, or may do so. */
+    public boolean hasVoter(NodeId node) {
+        return members.contains(node) && !listeners.contains(node);
     }
 
     /** Returns true if this log can belong to {@code own}, the committed history of another log. */

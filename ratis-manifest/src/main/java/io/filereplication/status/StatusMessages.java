@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.status.proto.StatusProtocol.FailureProto;
 import io.filereplication.status.proto.StatusProtocol.FileStatusProto;
 import io.filereplication.status.proto.StatusProtocol.JoiningProto;
@@ -20,6 +21,7 @@ import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
@@ -62,14 +64,14 @@ public final class StatusMessages {
                 .toByteString();
     }
 
-    /** Encodes the request of {@code joining} to become a member. */
+    /** Encodes the request of {@code joining} to become a member with its startup role. */
     public static ByteString requestToJoin(RaftPeer joining) {
-        return StatusRequestProto.newBuilder()
-                .setMagic(MAGIC)
-                .setJoin(MemberProto.newBuilder()
-                        .setId(joining.getId().toString())
-                        .setAddress(joining.getAddress())
-                        .setDataStreamAddress(joining.getDataStreamAddress()))
+        MemberProto.Builder member = MemberProto.newBuilder()
+                .setId(joining.getId().toString())
+                .setAddress(joining.getAddress())
+                .setDataStreamAddress(joining.getDataStreamAddress());
+        StatusRequestProto.Builder request = StatusRequestProto.newBuilder().setMagic(MAGIC);
+        return (RaftIds.isListener(joining) ? request.setJoinAsListener(member) : request.setJoin(member))
                 .build()
                 .toByteString();
     }
@@ -96,7 +98,8 @@ public final class StatusMessages {
             case NODE -> encode(node.get());
             case PATH -> encode(file.apply(FilePath.ofUtf8(request.getPath().toByteArray())));
             case LOG_FOR -> encode(log.apply(NodeId.of(request.getLogFor())));
-            case JOIN -> encode(joins.apply(peer(request.getJoin())));
+            case JOIN -> encode(joins.apply(peer(request.getJoin(), RaftPeerRole.FOLLOWER)));
+            case JOIN_AS_LISTENER -> encode(joins.apply(peer(request.getJoinAsListener(), RaftPeerRole.LISTENER)));
             case EXCLUDED -> excluded.apply(request.getExcluded());
             case REQUEST_NOT_SET -> UNKNOWN_REQUEST;
         };
@@ -214,7 +217,9 @@ public final class StatusMessages {
             message.setHistory(history);
         }
         log.members()
-                .forEach(member -> message.addMembers(MemberProto.newBuilder().setId(member.value())));
+                .forEach(member -> message.addMembers(MemberProto.newBuilder()
+                        .setId(member.value())
+                        .setListener(log.listeners().contains(member))));
         return message.build().toByteString();
     }
 
@@ -242,14 +247,19 @@ public final class StatusMessages {
                             .limit(MemberLog.MAX_COMMITS)
                             .map(commit ->
                                     new MemberLog.Commit(commit.getTerm(), commit.getIndex(), commit.getFingerprint()))
-                            .toList());
+                            .toList(),
+                    message.getMembersList().stream()
+                            .filter(MemberProto::getListener)
+                            .map(member -> NodeId.of(member.getId()))
+                            .collect(Collectors.toSet()));
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("Not an answer about a log: " + bytes.size() + " bytes", e);
         }
     }
 
-    private static RaftPeer peer(MemberProto member) {
+    private static RaftPeer peer(MemberProto member, RaftPeerRole role) {
         return RaftPeer.newBuilder()
+                .setStartupRole(role)
                 .setId(NodeId.of(member.getId()).value())
                 .setAddress(member.getAddress())
                 .setDataStreamAddress(member.getDataStreamAddress())

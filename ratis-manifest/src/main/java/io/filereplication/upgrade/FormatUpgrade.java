@@ -157,10 +157,11 @@ public final class FormatUpgrade {
     /**
      * Enables the newest log format of this build now. Does nothing if it is enabled already. Blocks.
      *
+     * @param absent listeners that do not respond. If such a listener returns with an older build, it stops until it is upgraded
      * @return the newest enabled format
      * @throws IOException if a member does not understand the format, or the log does not accept the entry
      */
-    public int enableNow() throws IOException, InterruptedException {
+    public int enableNow(Set<NodeId> absent) throws IOException, InterruptedException {
         if (newestFormat <= manifest.enabledFormat()) {
             return manifest.enabledFormat();
         }
@@ -168,7 +169,7 @@ public final class FormatUpgrade {
         Set<NodeId> known = members.get();
         for (NodeId member : known) {
             Session session = manifest.session(member);
-            if (session == null || session.format() < newestFormat) {
+            if (!absent.contains(member) && (session == null || session.format() < newestFormat)) {
                 older.add(member);
             }
         }

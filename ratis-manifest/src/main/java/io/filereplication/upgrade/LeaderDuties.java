@@ -26,7 +26,7 @@ public final class LeaderDuties {
 
     private final Manifest manifest;
     private final BooleanSupplier isLeader;
-    private final Supplier<Set<NodeId>> members;
+    private final Supplier<Set<NodeId>> voters;
     private final FormatUpgrade upgrade;
     private final HandOver handOver;
     private final Scheduler scheduler;
@@ -43,14 +43,14 @@ public final class LeaderDuties {
     public LeaderDuties(
             Manifest manifest,
             BooleanSupplier isLeader,
-            Supplier<Set<NodeId>> members,
+            Supplier<Set<NodeId>> voters,
             FormatUpgrade upgrade,
             HandOver handOver,
             Scheduler scheduler,
             NodeLog log) {
         this.manifest = manifest;
         this.isLeader = isLeader;
-        this.members = members;
+        this.voters = voters;
         this.upgrade = upgrade;
         this.handOver = handOver;
         this.scheduler = scheduler;
@@ -68,7 +68,7 @@ public final class LeaderDuties {
             if (stopped == null) {
                 upgrade.poll(leads);
             } else if (leads) {
-                handOver(members.get(), stopped.neededFormat());
+                handOver(voters.get(), stopped.neededFormat());
             }
         } catch (IOException | RuntimeException e) {
             log.failure(LOG, "a periodic task of the leader failed and will be retried", e);
@@ -78,7 +78,7 @@ public final class LeaderDuties {
 
     /**
      * Transfers the leadership, preferably to a member that understands the log, according to this manifest. Tries another member
-     * each time, because some may be down or have no vote.
+     * each time, because some may be down.
      */
     private void handOver(Set<NodeId> known, int neededFormat) throws IOException {
         List<NodeId> successors = known.stream()

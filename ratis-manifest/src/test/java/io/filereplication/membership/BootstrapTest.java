@@ -24,7 +24,7 @@ final class BootstrapTest {
     private static final UUID HISTORY = new UUID(1, 1);
 
     private static Bootstrap bootstrap(boolean joins) {
-        return new Bootstrap(SELF, ALL, joins, null);
+        return new Bootstrap(SELF, ALL, joins, false, null);
     }
 
     private static Kind after(Bootstrap bootstrap, Said said) {
@@ -95,6 +95,34 @@ final class BootstrapTest {
             }
         }
         return courses;
+    }
+
+    /** A voter that lost its log must not get its vote back by a change of its role. */
+    @Test
+    void aListenerKeepsItsIdAfterTheLossOfItsLogUnlessTheGroupHasItAsAVoter() {
+        assertThat(listenerAfter(true, Set.of(SELF)).kind()).isEqualTo(Kind.VOTING);
+        assertThat(listenerAfter(true, Set.of()).kind()).isEqualTo(Kind.LOST);
+        assertThat(listenerAfter(false, Set.of()).reason()).contains("began with n1 as a voter", "member remove n1");
+    }
+
+    private static Standing listenerAfter(boolean hasWritten, Set<NodeId> listeners) {
+        Bootstrap bootstrap = new Bootstrap(SELF, List.of(), true, true, null);
+        NodeId witness = OTHERS.get(0);
+        bootstrap.add(
+                witness,
+                new MemberLog(
+                        witness,
+                        true,
+                        HISTORY.toString(),
+                        "",
+                        Set.copyOf(ALL),
+                        true,
+                        hasWritten,
+                        -1,
+                        false,
+                        List.of(),
+                        listeners));
+        return bootstrap.decide(true);
     }
 
     @Test
@@ -216,7 +244,7 @@ final class BootstrapTest {
 
     @Test
     void aNodeThatHadALogNeedsEveryMembersResponseAndIsLostWithoutASession() {
-        Bootstrap bootstrap = new Bootstrap(SELF, ALL, false, HISTORY);
+        Bootstrap bootstrap = new Bootstrap(SELF, ALL, false, false, HISTORY);
 
         assertThat(after(bootstrap, Said.EMPTY)).isEqualTo(Kind.WAITING);
         assertThat(after(bootstrap, Said.BEGUN_WITH_NEW_MEMBER)).isEqualTo(Kind.LOST);
@@ -233,9 +261,9 @@ final class BootstrapTest {
 
     @Test
     void aNodeWithoutAListIsAddedOnlyByAGroupThatLacksIt() {
-        assertThat(after(new Bootstrap(SELF, List.of(), true, null), Said.BEGUN_WITHOUT_NODE))
+        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Said.BEGUN_WITHOUT_NODE))
                 .isEqualTo(Kind.ABSENT);
-        assertThat(after(new Bootstrap(SELF, List.of(), true, null), Said.BEGUN_WITH_NEW_MEMBER))
+        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Said.BEGUN_WITH_NEW_MEMBER))
                 .isEqualTo(Kind.LOST);
     }
 

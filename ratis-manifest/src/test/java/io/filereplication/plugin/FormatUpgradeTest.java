@@ -200,12 +200,15 @@ final class FormatUpgradeTest {
     void anOperatorHearsWhichMembersAreInTheWay() throws Exception {
         startOther(OLD);
         members = Set.of(SELF, OTHER, NodeId.of("n3"));
-        assertThatThrownBy(upgrade::enableNow)
+        assertThatThrownBy(() -> upgrade.enableNow(Set.of()))
                 .hasMessageContaining("format " + NEW + " is not enabled")
                 .hasMessageContaining("[n2, n3]");
+        assertThatThrownBy(() -> upgrade.enableNow(Set.of(NodeId.of("n3"))))
+                .as("n3 is a listener that is down")
+                .hasMessageContaining("[n2]");
 
         start(OLD);
-        assertThat(upgrade.enableNow()).as("nothing to do").isEqualTo(OLD);
+        assertThat(upgrade.enableNow(Set.of())).as("nothing to do").isEqualTo(OLD);
         assertThat(enabled).isEmpty();
     }
 }

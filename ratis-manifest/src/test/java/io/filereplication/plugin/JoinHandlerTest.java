@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -26,8 +27,8 @@ final class JoinHandlerTest {
 
     private final class Group implements JoinHandler.Group {
         @Override
-        public List<RaftPeer> voters() {
-            return group.members.voters();
+        public List<RaftPeer> members() {
+            return group.members.all();
         }
 
         @Override
@@ -144,6 +145,24 @@ final class JoinHandlerTest {
         group.filtered.remove(NodeId.of("n1"));
         handle(peer("n3-new", "n3"));
         assertThat(voters()).containsExactly("n1", "n2", "n3-new");
+    }
+
+    @Test
+    void aListenerTakesThePlaceOfTheListenerThatHadItsAddress() {
+        for (String id : List.of("l1", "l1-new")) {
+            handle(RaftPeer.newBuilder(peer(id, "l1"))
+                    .setStartupRole(RaftPeerRole.LISTENER)
+                    .build());
+            assertThat(group.members.listeners()).containsExactly(peer(id, "l1"));
+        }
+        assertThat(voters()).containsExactly("n1", "n2", "n3");
+    }
+
+    @Test
+    void aNodeWithoutAGroupSaysThatOnlyVotersBeginOne() {
+        group.members = new Members(List.of(), List.of());
+
+        assertThat(handle(peer("n4", "n4")).state()).contains("Only voters can begin a group");
     }
 
     @Test

@@ -463,14 +463,35 @@ final class MemberChangeTest {
         assertThat(group.members.voters()).hasSize(4);
     }
 
+    private static RaftPeer listener(String id) {
+        return RaftPeer.newBuilder(peer(id))
+                .setStartupRole(RaftPeerRole.LISTENER)
+                .build();
+    }
+
+    @Test
+    void aListenerMustRespondButWaitsForNoFileAndEndsNoRound() throws Exception {
+        group.responds = false;
+        assertThatThrownBy(() -> change().add(listener("d"), WAIT)).hasMessageContaining("d does not answer");
+
+        group.responds = true;
+        group.lacking.put(NodeId.of("a"), 0L);
+        group.lacking.put(NodeId.of("b"), 0L);
+        assertThat(change().add(listener("d"), WAIT)).hasSize(3);
+        assertThat(group.members.listeners()).containsExactly(peer("d"));
+
+        remove("d");
+        assertThat(group.members.listeners()).isEmpty();
+        assertThat(group.done).doesNotContain("end of round");
+    }
+
     @Test
     void wrongRequestsChangeNothing() {
         RaftPeer moved = RaftPeer.newBuilder(peer("a")).setAddress("x:6001").build();
         assertThatThrownBy(() -> change().add(moved, WAIT)).hasMessageContaining("a is already a member, at a:6001");
-        RaftPeer listener = RaftPeer.newBuilder(peer("d"))
-                .setStartupRole(RaftPeerRole.LISTENER)
-                .build();
-        assertThatThrownBy(() -> change().add(listener, WAIT)).isInstanceOf(IllegalArgumentException.class);
+        assertThatThrownBy(() -> change().add(listener("a"), WAIT)).hasMessageContaining("a is already a voter");
+        group.members = group.members.with(listener("d"));
+        assertThatThrownBy(() -> change().add(peer("d"), WAIT)).hasMessageContaining("d is already a listener");
         group.members = voters("a");
         assertThatThrownBy(() -> remove("a")).hasMessageContaining("a is the last voter");
         group.members = voters();

@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
@@ -25,10 +26,11 @@ final class MembershipRequest {
     }
 
     /** Adds a node that was started with {@code --join}. The node is a member when this method returns. */
-    DoneProto add(JoinProto request, Conversation conversation)
+    DoneProto add(JoinProto request, RaftPeerRole role, Conversation conversation)
             throws DisconnectedException, MemberChangeException, InterruptedException {
         RaftPeer joining = RaftPeer.newBuilder()
                 .setId(request.getId())
+                .setStartupRole(role)
                 .setAddress(request.getAddress())
                 .setDataStreamAddress(request.getDataStreamAddress())
                 .build();

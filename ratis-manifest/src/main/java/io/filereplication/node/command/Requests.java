@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 
@@ -69,7 +70,8 @@ public final class Requests {
                 case STATUS -> status(request.getStatus(), conversation);
                 case VERIFY -> verify.execute(request.getVerify(), conversation);
                 case CATCH_UP -> catchUp.execute(request.getCatchUp(), conversation);
-                case ADD_MEMBER -> membership.add(request.getAddMember(), conversation);
+                case ADD_MEMBER -> membership.add(request.getAddMember(), RaftPeerRole.FOLLOWER, conversation);
+                case ADD_LISTENER -> membership.add(request.getAddListener(), RaftPeerRole.LISTENER, conversation);
                 case REMOVE_MEMBER -> membership.remove(request.getRemoveMember(), conversation);
                 case VIEW -> view.execute(request.getView(), conversation);
                 case DELETED -> deleted(request.getDeleted().getPrefix(), conversation);

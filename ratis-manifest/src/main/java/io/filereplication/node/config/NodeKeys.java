@@ -9,6 +9,7 @@ public final class NodeKeys {
     public static final String CLUSTER = "node.cluster";
     public static final String PEERS = "node.peers";
     public static final String JOIN = "node.join";
+    public static final String ROLE = "node.role";
     public static final String LISTEN = "node.listen";
     public static final String FILES = "node.files";
     public static final String READERS = "node.files.readers";
@@ -26,6 +27,7 @@ public final class NodeKeys {
             CLUSTER,
             PEERS,
             JOIN,
+            ROLE,
             LISTEN,
             FILES,
             READERS,

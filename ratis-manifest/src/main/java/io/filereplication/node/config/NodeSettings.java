@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -26,6 +27,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -39,7 +41,7 @@ import org.slf4j.LoggerFactory;
  * The settings of a stand-alone node. They come from properties whose names begin with {@code node.}. All other
  * properties are for Ratis and for {@link io.filereplication.plugin.FileReplicationConfigKeys}.
  *
- * @param self this node, with the addresses at which other members reach it
+ * @param self this node, with its role and the addresses at which other members reach it
  * @param peers the members with their addresses, this node included
  * @param group the group with its initial members, or without members if the node waits until a member adds it
  * @param joins true if the node may join a group that exists already
@@ -114,10 +116,14 @@ public record NodeSettings(
         Path log = raft.resolve(group.getUuid().toString());
         String id = values.getOrDefault(NodeKeys.ID, "");
         boolean hasId = !id.isBlank();
-        RaftPeer self = hasId ? self(id, peers) : self(peers, log);
+        RaftPeerRole role = role(values.getOrDefault(NodeKeys.ROLE, ""));
+        RaftPeer self = RaftPeer.newBuilder(hasId ? self(id, peers) : self(peers, log))
+                .setStartupRole(role)
+                .build();
         boolean joins = joins(values.getOrDefault(NodeKeys.JOIN, ""), log, warnings);
         // A node with a new id is not listed. A node that lists only itself would bootstrap a group of one.
-        boolean waits = !peers.contains(self) || (joins && peers.size() == 1);
+        // A listener cannot bootstrap a group.
+        boolean waits = role == RaftPeerRole.LISTENER || !peers.contains(self) || (joins && peers.size() == 1);
         String secrets = values.getOrDefault(NodeKeys.SECRETS, "secret");
         return new NodeSettings(
                 self,
@@ -194,6 +200,15 @@ public record NodeSettings(
             Path home, Map<String, String> values, String key, String preset, Consumer<String> warnings)
             throws CommandFailure {
         return SettingText.path(home, key, values.getOrDefault(key, preset), warnings);
+    }
+
+    private static RaftPeerRole role(String text) throws CommandFailure {
+        return switch (SettingText.plain(text).toLowerCase(Locale.ROOT)) {
+            case "", "voter" -> RaftPeerRole.FOLLOWER;
+            case "listener" -> RaftPeerRole.LISTENER;
+            default ->
+                throw new CommandFailure(ExitCode.USAGE, NodeKeys.ROLE + " is '" + text + "': write voter or listener");
+        };
     }
 
     /** Returns true if the node joins an existing group. {@code started} exists if the node has been started before. */

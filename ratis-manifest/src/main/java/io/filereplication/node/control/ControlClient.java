@@ -50,7 +50,7 @@ public final class ControlClient implements AutoCloseable {
         files = request.getChange().getPutsCount() + request.getRestoreBackup().getPutsCount();
         mayChange = switch (request.getCommandCase()) {
             case CHANGE, RESTORE_BACKUP -> files == 0;
-            case ADD_MEMBER, REMOVE_MEMBER, ENABLE_FORMAT, REGISTER -> true;
+            case ADD_MEMBER, ADD_LISTENER, REMOVE_MEMBER, ENABLE_FORMAT, REGISTER -> true;
             // No default, so that the compiler demands a decision for each new command.
             case GET, LIST, HOLDERS, STATUS, VERIFY, CATCH_UP, DELETED, VIEW, BACKUP, COMMAND_NOT_SET -> false;
         };

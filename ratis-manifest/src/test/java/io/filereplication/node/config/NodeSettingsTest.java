@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -51,6 +52,16 @@ class NodeSettingsTest {
         assertThat(settings.socket()).isEqualTo(DIR.resolve("control.socket"));
         assertThat(settings.http().getPort()).isEqualTo(8470);
         assertThat(settings.http().getAddress().isLoopbackAddress()).isTrue();
+    }
+
+    @Test
+    void aListenerBeginsNoGroup() throws Exception {
+        NodeSettings settings = NodeSettings.of(DIR, values(NodeKeys.ROLE, "Listener"));
+
+        assertThat(settings.self().getStartupRole()).isEqualTo(RaftPeerRole.LISTENER);
+        assertThat(settings.group().getPeers()).isEmpty();
+        assertThatThrownBy(() -> NodeSettings.of(DIR, values(NodeKeys.ROLE, "reader")))
+                .hasMessage("node.role is 'reader': write voter or listener");
     }
 
     @Test

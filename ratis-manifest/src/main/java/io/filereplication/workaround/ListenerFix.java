@@ -1,0 +1,110 @@
+package io.filereplication.workaround;
+
+import java.lang.reflect.Method;
+import java.util.Optional;
+import java.util.concurrent.Executor;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.leader.FollowerInfo;
+import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.util.LifeCycle;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Completes the addition of a listener, which Ratis 3.3.0 leaves unfinished on both sides. Not for programs.
+ *
+ * <ul>
+ *   <li>The leader treats the listener as staged until its term ends. While that listener is down, no member can be added, and after
+ *       such a failure the leader sends no more entries to any listener that it has added.
+ *   <li>A server becomes a listener only at its start. A node that is added with an older log stays a follower, and closes its group at
+ *       the next election.
+ * </ul>
+ *
+ * <p>Ratis has no API for either state. If a version of Ratis has other private methods, a restart of the server has the same effect.
+ */
+public final class ListenerFix {
+    private static final Logger LOG = LoggerFactory.getLogger(ListenerFix.class);
+
+    private ListenerFix() {}
+
+    /** Call this about once a second. Never blocks: {@code worker} waits for the lock of the server. */
+    public static void apply(RaftServer.Division division, Executor worker) {
+        if (division.getInfo().isLeader()) {
+            endStaging(division);
+        } else if (dueRole(division) != null) {
+            worker.execute(() -> takeRole(division));
+        }
+    }
+
+    private static void endStaging(RaftServer.Division division) {
+        RaftConfiguration configuration = division.getRaftConf();
+        if (configuration.getCurrentPeers(RaftPeerRole.LISTENER).isEmpty()) {
+            return;
+        }
+        try {
+            Object leader = ((Optional<?>) call(call(division, "getRole"), "getLeaderState")).orElse(null);
+            if (leader == null) {
+                return;
+            }
+            for (Object appender : ((Stream<?>) call(leader, "getLogAppenders")).toList()) {
+                FollowerInfo follower = ((LogAppender) appender).getFollower();
+                if (configuration.getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
+                    var unused = call(follower, "catchUp");
+                }
+            }
+        } catch (ReflectiveOperationException | RuntimeException e) {
+            LOG.debug("{} cannot end the staging of its listeners", division.getMemberId(), e);
+        }
+    }
+
+    /** Returns the role that the configuration gives this server, or null if no change is due. A voter of a joint configuration votes. */
+    private static @Nullable RaftPeerRole dueRole(RaftServer.Division division) {
+        DivisionInfo info = division.getInfo();
+        RaftConfiguration configuration = division.getRaftConf();
+        RaftPeerId self = division.getId();
+        if (!info.isAlive()) {
+            return null;
+        }
+        if (configuration.getPeer(self, RaftPeerRole.FOLLOWER) != null) {
+            return info.isListener() ? RaftPeerRole.FOLLOWER : null;
+        }
+        boolean isListed = configuration.getCurrentPeers(RaftPeerRole.LISTENER).stream()
+                .anyMatch(peer -> self.equals(peer.getId()));
+        return isListed && info.isFollower() ? RaftPeerRole.LISTENER : null;
+    }
+
+    private static void takeRole(RaftServer.Division division) {
+        try {
+            synchronized (division) {
+                RaftPeerRole role = dueRole(division);
+                if (role == RaftPeerRole.LISTENER
+                        && division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING) {
+                    // A leader without this fix would never end that state, in which the server rejects status
+                    // requests.
+                    method(division, "startAsPeer", RaftPeerRole.class).invoke(division, role);
+                } else if (role != null) {
+                    method(division, "setRole", RaftPeerRole.class, Object.class)
+                            .invoke(division, role, "its configuration");
+                }
+            }
+        } catch (ReflectiveOperationException | RuntimeException e) {
+            LOG.debug("{} cannot change its role", division.getMemberId(), e);
+        }
+    }
+
+    private static Object call(Object owner, String name) throws ReflectiveOperationException {
+        return method(owner, name).invoke(owner);
+    }
+
+    private static Method method(Object owner, String name, Class<?>... parameters) throws NoSuchMethodException {
+        Method method = owner.getClass().getDeclaredMethod(name, parameters);
+        method.setAccessible(true);
+        return method;
+    }
+}
