@@ -327,6 +327,11 @@ final class RatisGroup implements MemberChange.Group {
             }
             throw e;
         }
+        if (present.equals(next)) {
+            // A listener that lost its log is added again under its id. The leader notices the loss only at its next
+            // entry.
+            var unused = files.replication().awaitCurrent();
+        }
     }
 
     /** Creates a client that does not retry. */

@@ -121,8 +121,13 @@ class ListenerNodeTest {
         assertThat(leader.group().changeMembers().add(listener(l2), LIMIT)).containsExactly(n1);
         awaitFile("l2", "new");
 
-        awaitRole(start(settings(l1, "new-disk")), NodeStatus.Role.LISTENER);
-        awaitFile("new-disk", "new");
+        // The second time, the leader believes that l1 has every entry, and nobody writes.
+        for (String disk : List.of("second-disk", "third-disk")) {
+            try (FileReplicationNode back = start(settings(l1, disk).setJoining(true))) {
+                awaitRole(back, NodeStatus.Role.LISTENER);
+                awaitFile(disk, "new");
+            }
+        }
     }
 
     @Test
