@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
+import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.LocalNode;
@@ -12,6 +13,7 @@ import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
+import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.RaftMembership;
@@ -85,12 +87,17 @@ final class GroupFiles {
                 health,
                 context.scheduler(),
                 context.random()));
+        PeerResolver usual = new OriginFirstResolver(self, members, health);
+        PeerResolver resolver = settings.resolver().apply(usual);
+        // A program's own resolver decides alone, so no relay comes before its peers.
+        PullerPeers.Chain chain = usual.equals(resolver)
+                ? new PullerPeers.Chain(new Routes(self, members, health, context.scheduler()), fetcher)
+                : null;
         puller = context.own(new Puller(
                 pull,
                 manifest,
                 store,
-                new PullerPeers(
-                        fetcher, settings.resolver().apply(new OriginFirstResolver(self, members, health)), members),
+                new PullerPeers(fetcher, resolver, members, chain),
                 new PullerHost(
                         raft.writer().opened(),
                         settings.events(),
@@ -115,6 +122,7 @@ final class GroupFiles {
                 health,
                 context.newScheduler("hold", HOLD_WORKERS),
                 fetching.progressTimeout(),
+                chain != null,
                 context.newLog());
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         replication = context.own(new LocalFileReplication(new LocalNode(

@@ -94,6 +94,7 @@ final class OneNodesFiles {
                 new PeerHealth(time),
                 time,
                 Duration.ofMinutes(1),
+                true,
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         files = new LocalFileReplication(
                 new LocalNode(SELF, log.manifest, local, puller, writer, holders, 0, time, Runnable::run, CLOCK));

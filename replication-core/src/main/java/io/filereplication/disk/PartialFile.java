@@ -1,9 +1,11 @@
 package io.filereplication.disk;
 
 import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,6 +41,15 @@ public interface PartialFile extends AutoCloseable {
             bytes += part.remaining();
         }
         return bytes;
+    }
+
+    /**
+     * Offers the file to the peers that {@code isFor} accepts, while it arrives. Call this at most once.
+     *
+     * @return gets the progress of the verification; null if this file cannot be relayed
+     */
+    default @Nullable Arrival relay(Predicate<NodeId> isFor) {
+        return null;
     }
 
     /** Shortens the file to {@code length} bytes, at most {@link #length()}. */

@@ -1,12 +1,14 @@
 package io.filereplication.disk;
 
 import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.SpaceReservations.Reservation;
 import java.nio.ByteBuffer;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -74,6 +76,7 @@ public final class PartialFiles {
         private final Disk.Writer out;
         private final Reservation space;
         private final Runnable onClose;
+        private volatile @Nullable Arrival arrival;
         private boolean isCommitted;
         private boolean isOpen = true;
 
@@ -123,7 +126,22 @@ public final class PartialFiles {
         }
 
         @Override
+        public Arrival relay(Predicate<NodeId> isFor) {
+            Arrival offered = new Arrival(disk, path, entry.sizeBytes(), isFor);
+            arrival = offered;
+            return offered;
+        }
+
+        /** The result of {@link #relay}; null before that call. Thread-safe. */
+        public @Nullable Arrival arrival() {
+            return arrival;
+        }
+
+        @Override
         public void truncate(long length) throws StorageException {
+            if (arrival != null) {
+                arrival.withdraw();
+            }
             out().truncate(length);
         }
 
@@ -160,6 +178,9 @@ public final class PartialFiles {
                 return;
             }
             isOpen = false;
+            if (arrival != null) {
+                arrival.close();
+            }
             out.close();
             if (!isCommitted && out.length() == 0) {
                 try {

@@ -14,10 +14,12 @@ import io.filereplication.wire.Credentials;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.ResponseMessage;
+import io.filereplication.wire.ResponseReader;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
@@ -32,7 +34,7 @@ import org.slf4j.LoggerFactory;
  * <p>After {@link FetchException.Kind#CHECKSUM_MISMATCH} or {@link FetchOutcome.NotStored}, do not use the item's hasher any more. It may
  * have hashed bytes that were not appended.
  */
-public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, SnapshotPeers {
+public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuorum.Peers, SnapshotPeers {
     private static final Logger LOG = LoggerFactory.getLogger(AuthenticatedFetcher.class);
 
     private final PeerTransport transport;
@@ -144,6 +146,55 @@ public final class AuthenticatedFetcher implements Fetcher, WriteQuorum.Peers, S
             log.failure(
                     LOG, "cannot tell {} to check its corrupt copy of {}: {}", peer, entry.version(), e.getMessage());
         }
+    }
+
+    @Override
+    public boolean sends(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled)
+            throws InterruptedException {
+        Waiting waiting = new Waiting(scheduler, () -> closed || cancelled.getAsBoolean());
+        try {
+            ClientSession session = sessions.session(peer, waiting);
+            ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
+            try (PeerTransport.Response response =
+                    transport.send(peer, Lane.of(length), request.message(), config.connectTimeout())) {
+                try {
+                    return drop(peer, request.response(), response, waiting);
+                } catch (WireException e) {
+                    sessions.failed(peer, session, response, e);
+                    return false;
+                }
+            }
+        } catch (FetchException e) {
+            LOG.debug("{}: the probe of {} ended: {}", entry.version(), peer, e.getMessage());
+            if (e.kind() == FetchException.Kind.UNREACHABLE) {
+                health.failed(peer);
+            }
+            return false;
+        }
+    }
+
+    /** Reads a response without using its bytes. Returns false if it is a rejection, or is not complete within the progress timeout. */
+    private boolean drop(NodeId peer, ResponseReader reader, PeerTransport.Response response, Waiting waiting)
+            throws FetchException, WireException, InterruptedException {
+        long until = waiting.nanoTime() + config.progressTimeout().toNanos();
+        while (!reader.isOver()) {
+            long limit = Math.min(config.acknowledgementTimeout().toNanos(), until - waiting.nanoTime());
+            try (PeerTransport.Packet packet = waiting.next(response, limit)) {
+                if (packet == null) {
+                    return false;
+                }
+                for (PacketReader messages = new PacketReader(packet.buffers()); messages.hasNext(); ) {
+                    ResponseMessage message = reader.next(messages);
+                    if (message instanceof ResponseMessage.Frame frame) {
+                        waiting.forBandwidth(incoming, peer, frame.length());
+                    } else if (message instanceof ResponseMessage.Rejected
+                            || message instanceof ResponseMessage.AllRejected) {
+                        return false;
+                    }
+                }
+            }
+        }
+        return true;
     }
 
     @Override

@@ -175,7 +175,7 @@ final class FetchRun implements AutoCloseable {
             FileReception file = head.step().files().get(frame.item());
             file.pollCancelled();
             file.frame(frame);
-            awaitBandwidth(frame.length());
+            waiting.forBandwidth(incoming, peer, frame.length());
         }
     }
 
@@ -205,21 +205,6 @@ final class FetchRun implements AutoCloseable {
             waiting.sleep(BUSY_PAUSE);
         }
         return false;
-    }
-
-    /** Waits until the bandwidth limit allows these bytes. They were already received, so they are charged even if the wait is interrupted. */
-    private void awaitBandwidth(int bytes) throws FetchException, InterruptedException {
-        boolean taken = false;
-        try {
-            for (long wait = incoming.take(peer, bytes); wait > 0; wait = incoming.take(peer, bytes)) {
-                waiting.sleepSlice(wait);
-            }
-            taken = true;
-        } finally {
-            if (!taken) {
-                incoming.charge(peer, bytes);
-            }
-        }
     }
 
     /** Returns true if the peer sent an authentic response. */

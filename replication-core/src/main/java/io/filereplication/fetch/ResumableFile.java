@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import java.nio.ByteBuffer;
 import java.util.OptionalLong;
@@ -92,6 +93,11 @@ public final class ResumableFile {
     public boolean isComplete() {
         FileEntry entry = partial.entry();
         return entry.hasContent(hasher.digestSoFar(), hasher.position());
+    }
+
+    /** Tells {@code arrival} that the hashed bytes are verified and appended. */
+    public void announceTo(Arrival arrival) {
+        arrival.verified(hasher);
     }
 
     /** The digests of the hashed bytes. */

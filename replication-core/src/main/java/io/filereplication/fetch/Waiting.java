@@ -1,5 +1,7 @@
 package io.filereplication.fetch;
 
+import io.filereplication.NodeId;
+import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
@@ -43,6 +45,22 @@ final class Waiting {
             sleepSlice(left);
         }
         check();
+    }
+
+    /** Waits until the bandwidth limit allows these bytes. They were already received, so they are charged even if the wait is interrupted. */
+    void forBandwidth(BandwidthLimits<NodeId> incoming, NodeId peer, int bytes)
+            throws FetchException, InterruptedException {
+        boolean taken = false;
+        try {
+            for (long wait = incoming.take(peer, bytes); wait > 0; wait = incoming.take(peer, bytes)) {
+                sleepSlice(wait);
+            }
+            taken = true;
+        } finally {
+            if (!taken) {
+                incoming.charge(peer, bytes);
+            }
+        }
     }
 
     /** Returns the next packet of {@code response}, or null if none arrived within {@code nanos}. */

@@ -30,8 +30,9 @@ import org.slf4j.LoggerFactory;
  * Replicates files to a quorum of the voters before the commit, so that a registered file survives the loss of any
  * minority of the disks.
  *
- * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Small
- * files are offered to all members. Larger files are offered to as many voters as are needed, and to another voter if one of them fails.
+ * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Files
+ * are offered to all members, which relay the larger ones to each other. In a group that does not relay, larger files are offered to as many
+ * voters as are needed, and to another voter if one of them fails.
  *
  * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for bulk work,
  * such as a tree, so that a single put does not wait behind thousands of files.
@@ -59,6 +60,7 @@ public final class WriteQuorum {
     private final Scheduler scheduler;
     private final Duration progressTimeout;
     private final NodeLog log;
+    private final boolean isRelaying;
     private final Map<NodeId, Member> members = new HashMap<>();
 
     /** Sends hold requests to members. */
@@ -74,6 +76,7 @@ public final class WriteQuorum {
      * @param self this node, which holds the files that it puts
      * @param scheduler its workers wait for the members' responses, up to three workers for each member
      * @param progressTimeout a member that makes no progress for this long no longer counts as a possible holder
+     * @param isRelaying true if the members follow {@link Routes}, so that this node sends a large file once, however many members fetch it
      */
     public WriteQuorum(
             NodeId self,
@@ -83,7 +86,9 @@ public final class WriteQuorum {
             PeerHealth health,
             Scheduler scheduler,
             Duration progressTimeout,
+            boolean isRelaying,
             NodeLog log) {
+        this.isRelaying = isRelaying;
         this.self = self;
         this.log = log;
         this.membership = membership;
@@ -226,11 +231,11 @@ public final class WriteQuorum {
         voters.stream()
                 .filter(voter -> !voter.equals(self) && !others.contains(voter))
                 .forEach(wanted.next::add);
-        boolean isSmall = wanted.file.sizeBytes() <= Fetcher.SMALL_FILE_BYTES;
-        for (int left = isSmall ? wanted.next.size() : wanted.call.needed; left > 0; left--) {
+        boolean isForAll = isRelaying || wanted.file.sizeBytes() <= Fetcher.SMALL_FILE_BYTES;
+        for (int left = isForAll ? wanted.next.size() : wanted.call.needed; left > 0; left--) {
             requestNextVoter(wanted);
         }
-        if (isSmall) {
+        if (isForAll) {
             others.stream()
                     .filter(other -> !voters.contains(other))
                     .forEach(other -> requestHold(wanted, other, false));

@@ -15,7 +15,11 @@ import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -27,8 +31,8 @@ import org.slf4j.LoggerFactory;
  * Serves hold requests, the receiving side of a write quorum: fetches files before they are registered, and promises to hold them until the
  * current round of the manifest is over. The bytes of a put are therefore on several disks before the commit.
  *
- * <p>The bytes come from the member that is about to register the files. That member waits for the response while small files are fetched.
- * Larger files are fetched in the background, and the member polls by repeating its request.
+ * <p>Small files come from the member that is about to register them, and that member waits for the response meanwhile. Larger files come
+ * along their chain in the background, and the member polls by repeating its request.
  *
  * <p>Thread-safe.
  */
@@ -38,6 +42,7 @@ final class EarlyFetch {
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
     private static final int MAX_WITHOUT_SPACE = 1_024;
+    private static final int MAX_WAITING = 1_024;
 
     private final PullerConfig config;
     private final LocalFiles files;
@@ -47,8 +52,13 @@ final class EarlyFetch {
     private final Selection selection;
     private final PullQueue queue;
     private final PullAttempt.Context attemptContext;
-    /** Larger files that are being fetched. */
-    private final Set<FileToHold> background = ConcurrentHashMap.newKeySet();
+    /** Larger files that are being fetched. Guarded by this. */
+    private final Set<FileToHold> running = new HashSet<>();
+    /**
+     * Larger files that wait for a worker, with their requesters. All members fetch them in the order of the first request, so that a
+     * relay has begun a file when the next member needs it. Guarded by this.
+     */
+    private final Map<FileToHold, NodeId> waiting = new LinkedHashMap<>();
     /** Larger files whose last fetch failed for lack of disk space, until the member repeats its request. */
     private final Set<FileToHold> withoutSpace = ConcurrentHashMap.newKeySet();
 
@@ -146,29 +156,51 @@ final class EarlyFetch {
 
     private void fetchInBackground(NodeId requester, Item item) {
         boolean hadNoSpace = withoutSpace.remove(item.file);
-        boolean isRunning = background.contains(item.file);
-        if (!isRunning && background.size() < config.workers() && background.add(item.file)) {
-            isRunning = scheduler.tryExecute(() -> {
-                try {
-                    threads.run(() -> fetchLarge(requester, item.file));
-                } finally {
-                    background.remove(item.file);
-                }
-            });
-            if (!isRunning) {
-                background.remove(item.file);
+        synchronized (this) {
+            if (!running.contains(item.file) && waiting.size() < MAX_WAITING) {
+                waiting.putIfAbsent(item.file, requester);
             }
         }
+        startWaiting();
         if (hadNoSpace) {
             item.response = HoldAnswer.NO_ROOM;
         } else {
-            item.response = isRunning ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
+            item.response = isRunning(item.file) ? HoldAnswer.fetching(received(item)) : HoldAnswer.BUSY;
         }
+    }
+
+    private synchronized boolean isRunning(FileToHold file) {
+        return running.contains(file);
+    }
+
+    private synchronized void startWaiting() {
+        if (queue.isStopped()) {
+            waiting.clear();
+        }
+        while (running.size() < config.workers() && !waiting.isEmpty()) {
+            FileToHold file = waiting.keySet().iterator().next();
+            NodeId requester = Objects.requireNonNull(waiting.remove(file));
+            running.add(file);
+            scheduler.executeSoon(() -> {
+                try {
+                    threads.run(() -> fetchLarge(requester, file));
+                } finally {
+                    ended(file);
+                }
+            });
+        }
+    }
+
+    private synchronized void ended(FileToHold file) {
+        running.remove(file);
+        startWaiting();
     }
 
     private void fetchLarge(NodeId requester, FileToHold file) throws InterruptedException {
         Item item = new Item(requester, file);
-        fetch(requester, List.of(item));
+        // The file may have been registered and published while it waited.
+        fetch(requester, promise(List.of(item)));
+        queue.retryNow(item.entry);
         if (HoldAnswer.NO_ROOM.equals(item.response)) {
             if (withoutSpace.size() >= MAX_WITHOUT_SPACE) {
                 withoutSpace.clear(); // most of these puts have ended

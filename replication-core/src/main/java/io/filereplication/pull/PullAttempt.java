@@ -5,12 +5,14 @@ import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.ResumableFile;
+import io.filereplication.fetch.Routes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
@@ -66,9 +68,11 @@ final class PullAttempt {
             ManifestView manifest,
             LocalFiles files,
             Fetcher fetcher,
+            PullerPeers.@Nullable Chain chain,
             Predicate<FileEntry> isNeeded,
             Counters counters,
             Scheduler scheduler,
+            ActiveThreads threads,
             NodeLog log) {}
 
     final Pull pull;
@@ -76,12 +80,15 @@ final class PullAttempt {
     private final Context context;
     private final FileEntry entry;
     /** The peers to try, in order. */
-    private final List<NodeId> peers;
+    private List<NodeId> peers;
+    /** Null unless the file comes along its chain. */
+    private final @Nullable Relaying relaying;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
     private int peerIndex;
     private @Nullable ResumableFile file;
+    private @Nullable Arrival arrival;
     private @Nullable PrefixDigests digests;
     private @Nullable Verdict verdict;
     private String reason = "not begun";
@@ -91,7 +98,16 @@ final class PullAttempt {
         this.context = context;
         this.pull = pull;
         this.entry = pull.entry;
-        this.peers = pull.sentBadBytes.isEmpty()
+        PullerPeers.Chain chain = context.chain();
+        this.relaying =
+                chain != null && pull.occasion == Pull.Occasion.REGISTERED && Routes.isRelayed(entry.sizeBytes())
+                        ? new Relaying(chain, context.scheduler(), context.threads(), entry, candidates)
+                        : null;
+        this.peers = badBytesLast(pull, relaying == null ? candidates : relaying.peers());
+    }
+
+    private static List<NodeId> badBytesLast(Pull pull, List<NodeId> candidates) {
+        return pull.sentBadBytes.isEmpty()
                 ? candidates
                 : candidates.stream()
                         .sorted(Comparator.comparing(pull.sentBadBytes::contains))
@@ -129,12 +145,20 @@ final class PullAttempt {
             file = new ResumableFile(partial);
             PrefixDigests known = partial.digests();
             if (known == null) {
+                offerToLaterMembers(partial);
                 resume();
             } else {
                 endComplete(known);
             }
         } catch (StorageException e) {
             diskFailed(e);
+        }
+    }
+
+    private void offerToLaterMembers(PartialFile partial) {
+        PullerPeers.Chain chain = context.chain();
+        if (chain != null && relaying != null) {
+            arrival = partial.relay(peer -> chain.routes().feeds(peer, entry.originNodeId()));
         }
     }
 
@@ -201,19 +225,39 @@ final class PullAttempt {
     }
 
     private static void fetch(Context context, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
-        List<FetchItem> items = new ArrayList<>(attempts.size());
-        for (PullAttempt attempt : attempts) {
-            items.add(attempt.file()
-                    .item(bytes -> context.counters().bytesFrom(peer, bytes), () -> attempt.pull.cancelled));
-        }
-        long[] offsets = items.stream().mapToLong(FetchItem::offset).toArray();
+        long[] offsets = attempts.stream()
+                .mapToLong(attempt -> attempt.file().partial().length())
+                .toArray();
         long begun = context.scheduler().nanoTime();
-        List<FetchOutcome> outcomes = context.fetcher().fetch(peer, items);
+        Relaying relaying = attempts.get(0).relaying; // a large file is fetched alone
+        List<FetchOutcome> outcomes;
+        try (Relaying.Review review = relaying == null ? null : relaying.review(peer, offsets[0])) {
+            List<FetchItem> items = new ArrayList<>(attempts.size());
+            for (PullAttempt attempt : attempts) {
+                items.add(attempt.item(peer, review == null ? null : review.leg));
+            }
+            outcomes = context.fetcher().fetch(peer, items);
+        }
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
         context.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
         for (int i = 0; i < attempts.size(); i++) {
             attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
         }
+    }
+
+    private FetchItem item(NodeId peer, Routes.@Nullable Leg leg) {
+        if (leg == null) {
+            return file().item(bytes -> context.counters().bytesFrom(peer, bytes), () -> pull.cancelled);
+        }
+        return file().item(
+                        bytes -> {
+                            if (arrival != null) {
+                                file().announceTo(arrival);
+                            }
+                            leg.received(bytes);
+                            context.counters().bytesFrom(peer, bytes);
+                        },
+                        () -> pull.cancelled || leg.hasBetterSource());
     }
 
     private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
@@ -229,6 +273,9 @@ final class PullAttempt {
         if (outcome instanceof FetchOutcome.Failed failure) {
             FetchException why = failure.reason();
             LOG.debug("{}: {} did not send it: {}", entry.version(), peer, why.getMessage());
+            if (relaying != null && !pull.cancelled && staysInChain(relaying, peer, failure)) {
+                return;
+            }
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.STOPPED, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> mismatch(peer, String.valueOf(why.getMessage()));
@@ -240,6 +287,17 @@ final class PullAttempt {
         } else {
             mismatch(peer, "the checksum of the whole file is wrong");
         }
+    }
+
+    /** Returns true if the fetch has not really failed: a review has found a better source, or the relay has not begun yet. */
+    private boolean staysInChain(Relaying chain, NodeId peer, FetchOutcome.Failed failure) throws InterruptedException {
+        FetchException.Kind kind = failure.reason().kind();
+        if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
+            peers = badBytesLast(pull, chain.reroute());
+            peerIndex = 0;
+            return true;
+        }
+        return kind == FetchException.Kind.FILE_NOT_ON_PEER && failure.receivedBytes() == 0 && chain.awaitsBegin(peer);
     }
 
     private void peerFailed(NodeId peer, FetchException.Kind kind) {
@@ -264,7 +322,12 @@ final class PullAttempt {
     private void mismatch(NodeId peer, String why) throws InterruptedException {
         context.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
         context.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
-        discardPartial();
+        if (relaying != null && relaying.isRelay(peer)) {
+            // The next peer compares its prefix digest with the earlier chunks before it continues them.
+            closePartial();
+        } else {
+            discardPartial();
+        }
         pull.sentBadBytes.add(peer);
         end(Verdict.RETRY, peer + " sent corrupt bytes");
         context.fetcher().reportMismatch(peer, entry);

@@ -404,6 +404,15 @@ final class PullQueue {
         }
     }
 
+    /** Ends the pause of the pulls of {@code content}, because the fetch that they waited for has failed. */
+    void retryNow(FileEntry content) {
+        List<Pull> all;
+        synchronized (this) {
+            all = pullsOf(content.path());
+        }
+        all.stream().filter(pull -> pull.entry.hasContentOf(content)).forEach(this::retryNow);
+    }
+
     /** Passes on the pull of a kept file. Wake the publisher afterwards, once for all files of a batch. */
     void toPublish(Pull pull) {
         if (!leaveToChange(pull)) {

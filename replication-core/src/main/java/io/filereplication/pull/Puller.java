@@ -113,8 +113,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 removals,
                 reconciler,
                 wakeups);
-        PullAttempt.Context attemptContext =
-                new PullAttempt.Context(manifest, files, peers.fetcher(), queue::isNeeded, counters, scheduler, log);
+        PullAttempt.Context attemptContext = new PullAttempt.Context(
+                manifest, files, peers.fetcher(), peers.chain(), queue::isNeeded, counters, scheduler, threads, log);
         worker = new PullWorker(
                 config,
                 files,

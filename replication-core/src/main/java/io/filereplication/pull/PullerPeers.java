@@ -3,7 +3,10 @@ package io.filereplication.pull;
 import io.filereplication.Membership;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.PeerProbe;
+import io.filereplication.fetch.Routes;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The objects through which a puller reaches its peers.
@@ -11,8 +14,21 @@ import java.util.Objects;
  * @param fetcher exchanges bytes with one peer, and reports the peer's health to the resolver
  * @param resolver the peers to fetch from, best first
  * @param membership the members. A file is unavailable if none of them has it
+ * @param chain chooses relays for large files, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
  */
-public record PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
+public record PullerPeers(
+        Fetcher fetcher,
+        PeerResolver resolver,
+        Membership membership,
+        @Nullable Chain chain) {
+    /** The policy for large files, and the means to probe peers for it. */
+    public record Chain(Routes routes, PeerProbe probes) {}
+
+    /** Creates peers that are tried in the order of {@code resolver} alone. */
+    public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
+        this(fetcher, resolver, membership, null);
+    }
+
     public PullerPeers {
         Objects.requireNonNull(fetcher, "fetcher");
         Objects.requireNonNull(resolver, "resolver");

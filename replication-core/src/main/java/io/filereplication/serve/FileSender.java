@@ -6,6 +6,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.store.FileSource;
@@ -24,6 +25,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -36,6 +38,10 @@ final class FileSender {
     private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);
     private static final int MAX_REPORTED = 1_024;
     private static final long QUIET_NANOS = TimeUnit.MINUTES.toNanos(1);
+    /** A relay gives up a request if it has received no chunk for this long. */
+    private static final long RELAY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+    private static final long MIN_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
     private final FileSource files;
     private final Predicate<WantedRange> isHashedSoon;
@@ -95,7 +101,22 @@ final class FileSender {
         }
         LocalFiles.Opening opening;
         try {
+            // Looked up first, because a complete arrival becomes a kept file before it disappears.
+            Arrival arrival = wanted.sizeBytes() > Protocol.CHUNK_BYTES
+                    ? files.arrival(wanted.path(), wanted.sha256(), wanted.sizeBytes())
+                    : null;
             opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
+            if (arrival != null && !(opening instanceof LocalFiles.Opening.Opened) && arrival.isFor(peer)) {
+                try (Arrival.Reader reader = arrival.open()) {
+                    if (reader != null) {
+                        return isAllowed(wanted)
+                                ? relayRange(peer, item, wanted, reader, response)
+                                : RefusalCode.BAD_OFFSET;
+                    }
+                }
+                await(arrival::isClosed, () -> 0);
+                opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
+            }
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.INTERRUPTED) {
                 // This thread is being stopped. BUSY makes the peer retry.
@@ -130,6 +151,83 @@ final class FileSender {
         }
         counters.file(peer);
         return null;
+    }
+
+    /** Sends a range of a file that is still arriving, each chunk as soon as it is verified and written. */
+    private @Nullable RefusalCode relayRange(
+            NodeId peer, int item, WantedRange wanted, Arrival.Reader file, ResponseWriter response)
+            throws IOException, StorageException {
+        long lacking = wanted.offset() - file.verifiedBytes();
+        if (lacking > (wanted.length() == 0 ? 0 : Protocol.MAX_RESPONSE_BYTES)) {
+            // The peer is ahead of this node by more than its pipelined request explains.
+            return RefusalCode.FILE_NOT_HERE;
+        }
+        Sha256 prefix = awaitVerified(file, wanted.offset());
+        if (prefix == null) {
+            return RefusalCode.FILE_NOT_HERE;
+        }
+        response.acknowledgement(item, wanted.offset(), wanted.length(), prefix);
+        for (long at = wanted.offset(); at < wanted.end(); ) {
+            int length = (int) Math.min(Protocol.CHUNK_BYTES, wanted.end() - at);
+            prefix = awaitVerified(file, at + length);
+            if (prefix == null || !awaitWritten(file, response.frameData(length), at)) {
+                return RefusalCode.FILE_NOT_HERE;
+            }
+            awaitBandwidth(peer, length);
+            response.frame(item, at, length, prefix);
+            counters.sent(peer, length);
+            at += length;
+        }
+        counters.file(peer);
+        return null;
+    }
+
+    /** Returns the digest of the bytes before {@code offset}, or null if they do not arrive. */
+    private @Nullable Sha256 awaitVerified(Arrival.Reader file, long offset) throws IOException, StorageException {
+        await(() -> file.isBroken() || file.verifiedBytes() >= offset, file::verifiedBytes);
+        return file.digestUpTo(offset);
+    }
+
+    /** Fills {@code data} with verified bytes from {@code at}. Returns false if they were withdrawn, or do not reach the disk. */
+    private boolean awaitWritten(Arrival.Reader file, ByteBuffer data, long at) throws IOException, StorageException {
+        await(
+                () -> {
+                    int read = 1;
+                    while (data.hasRemaining() && read > 0) {
+                        read = file.read(data, at + data.position());
+                    }
+                    return !data.hasRemaining() || file.isBroken();
+                },
+                file::verifiedBytes);
+        return !data.hasRemaining() && !file.isBroken();
+    }
+
+    @FunctionalInterface
+    private interface Condition {
+        boolean holds() throws StorageException;
+    }
+
+    /** Polls until {@code condition} holds, or until {@code progress} has not changed for {@link #RELAY_TIMEOUT_NANOS}. */
+    private void await(Condition condition, LongSupplier progress) throws IOException, StorageException {
+        long since = scheduler.nanoTime();
+        long seen = progress.getAsLong();
+        while (!condition.holds()) {
+            if (progress.getAsLong() != seen) {
+                seen = progress.getAsLong();
+                since = scheduler.nanoTime();
+            }
+            long waited = scheduler.nanoTime() - since;
+            if (waited >= RELAY_TIMEOUT_NANOS) {
+                return;
+            }
+            try {
+                // The pause grows with the wait, so that a hop adds a fraction of a chunk's time on any link.
+                scheduler.sleep(Duration.ofNanos(Math.max(MIN_POLL_NANOS, waited / 8)));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw interrupted("waiting for a file that arrives", e);
+            }
+        }
     }
 
     /** Fills {@code data} with the file's bytes from {@code at}. Returns false if the file is shorter than expected or cannot be read. */

@@ -3,11 +3,18 @@ package io.filereplication.store;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
+import org.jspecify.annotations.Nullable;
 
 /** The complete files that this node can send to peers. Thread-safe; the methods block on the disk. */
 public interface FileSource {
     /** Opens a complete copy of this content of {@code path} for a peer or a reader. */
     LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
+
+    /** The file with this content of {@code path} that this node is receiving and relays; null if there is none. Does not block. */
+    default @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
+        return null;
+    }
 
     /** Marks all copies of this content of {@code path} as doubtful. They are hashed before they are used again. Durable on return. */
     void doubt(FilePath path, Sha256 sha256) throws StorageException;

@@ -1,8 +1,11 @@
 package io.filereplication.store;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
@@ -13,7 +16,9 @@ import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,6 +34,8 @@ final class Receiver {
     private final Collector collector;
     private final Contents contents;
     private final PartialFiles partials;
+    /** The open partial files of more than one chunk, by name. */
+    private final Map<String, PartialFiles.Open> large = new ConcurrentHashMap<>();
 
     Receiver(StoreParts parts, Contents contents) {
         this.parts = parts;
@@ -52,14 +59,36 @@ final class Receiver {
             file = keptCopy(entry, name);
             if (file == null) {
                 // Reserve first, so that a rejected file leaves no trace.
-                file = partials.open(
-                        entry, name, parts.reserve(bytesToReserve(entry, name)), () -> collector.written(name));
+                PartialFiles.Open open = partials.open(entry, name, parts.reserve(bytesToReserve(entry, name)), () -> {
+                    large.remove(name);
+                    collector.written(name);
+                });
+                if (entry.sizeBytes() > PrefixDigests.CHUNK_BYTES) {
+                    large.put(name, open);
+                }
+                file = open;
             }
             return file;
         } finally {
             if (file == null) {
                 collector.written(name);
             }
+        }
+    }
+
+    /** See {@link FileSource#arrival}. */
+    @Nullable
+    Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
+        PartialFiles.Open open = large.get(Names.of(path, sha256));
+        return open == null || open.entry().sizeBytes() != sizeBytes ? null : open.arrival();
+    }
+
+    /** Marks a file that is being relayed as doubtful. It is hashed again when it is complete. */
+    void doubt(FilePath path, Sha256 sha256) {
+        PartialFiles.Open open = large.get(Names.of(path, sha256));
+        Arrival arrival = open == null ? null : open.arrival();
+        if (arrival != null) {
+            arrival.doubt();
         }
     }
 
@@ -142,6 +171,12 @@ final class Receiver {
             } catch (StorageException e) {
                 disk.deleteAfter(e, Names.inPartial(name));
                 throw e;
+            }
+            Arrival arrival = partial.arrival();
+            if (arrival != null && arrival.isDoubted()) {
+                kept.doubt(name);
+                throw new StorageException("A peer got corrupt bytes of "
+                        + partial.entry().version() + " from this node, so the file will be hashed again");
             }
         }
 

@@ -8,6 +8,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
@@ -232,7 +233,14 @@ public final class Store implements LocalFiles {
 
     @Override
     public void doubt(FilePath path, Sha256 sha256) throws StorageException {
+        // In this order, so that a file that is being kept right now gets one of the two marks.
+        receiver.doubt(path, sha256);
         contents.doubt(path, sha256);
+    }
+
+    @Override
+    public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
+        return receiver.arrival(path, sha256, sizeBytes);
     }
 
     @Override

@@ -52,6 +52,7 @@ class WriteQuorumTest {
             new PeerHealth(time),
             time,
             TIMEOUT,
+            false,
             NodeLog.of(SELF, GroupId.of("00000000-0000-0000-0000-000000000001"), time));
 
     private final class Group implements Membership {

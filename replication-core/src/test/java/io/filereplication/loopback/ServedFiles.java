@@ -48,6 +48,9 @@ public final class ServedFiles {
             doubted.add((FilePath) arguments[0]);
             return null;
         }
+        if (method.getName().equals("arrival")) {
+            return null;
+        }
         throw new UnsupportedOperationException("A server does not call " + method);
     }
 

@@ -5,6 +5,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PendingFile;
@@ -52,6 +53,11 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException {
         return files.verify(entry, bytesPerSecond);
+    }
+
+    @Override
+    public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
+        return files.arrival(path, sha256, sizeBytes);
     }
 
     @Override

@@ -1,10 +1,13 @@
 package io.filereplication.simulation;
 
 import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import java.nio.ByteBuffer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** A partial file that does what another one does. Whoever publishes it must take {@link #inner} instead. */
@@ -43,6 +46,11 @@ class ForwardingPartial implements PartialFile {
     @Override
     public void append(ByteBuffer... bytes) throws StorageException {
         inner.append(bytes);
+    }
+
+    @Override
+    public @Nullable Arrival relay(Predicate<NodeId> isFor) {
+        return inner.relay(isFor);
     }
 
     @Override

@@ -16,6 +16,7 @@ import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.PeerTransport;
+import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullProbe;
@@ -258,11 +259,13 @@ final class Life {
                 health,
                 scheduler,
                 isSmall ? HOLD_TIMEOUT : config.progressTimeout(),
+                true,
                 NodeLog.of(node.id(), GROUP, scheduler));
         PullerPeers peers = new PullerPeers(
                 watched,
                 watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
-                members);
+                members,
+                new PullerPeers.Chain(new Routes(node.id(), members, health, scheduler), real));
         PullerHost host = new PullerHost(
                 world.variant().opened(apply.opened()),
                 application,

@@ -1,0 +1,135 @@
+package io.filereplication.disk;
+
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.PrefixHasher;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The verified beginning of a partial file, which other members may fetch while the rest arrives. The bytes are not durable, and only the
+ * last chunk is compared with the manifest, so an arrival is never shown to a reader and never counts as a copy.
+ *
+ * <p>Thread-safe. The receiving worker writes, and serving threads read.
+ */
+public final class Arrival {
+    private final Disk disk;
+    private final String place;
+    private final long sizeBytes;
+    private final Predicate<NodeId> isFor;
+
+    /** The prefix digest at the end of each verified chunk. */
+    private final List<Sha256> digests = new ArrayList<>();
+
+    private volatile long verifiedBytes;
+    /** Counts how often the file was truncated, because bytes that were read meanwhile may belong to either content. */
+    private volatile int truncations;
+
+    private volatile boolean isClosed;
+    private volatile boolean isDoubted;
+
+    Arrival(Disk disk, String place, long sizeBytes, Predicate<NodeId> isFor) {
+        this.disk = disk;
+        this.place = place;
+        this.sizeBytes = sizeBytes;
+        this.isFor = isFor;
+    }
+
+    /**
+     * Records that the bytes of {@code hasher} are appended, and match the prefix digest of their sender. This also verifies the bytes that
+     * an earlier attempt has left.
+     */
+    public synchronized void verified(PrefixHasher hasher) {
+        long position = hasher.position();
+        if (digests.size() + 1 < PrefixDigests.chunks(position)) {
+            PrefixDigests all = hasher.digests();
+            while (digests.size() + 1 < PrefixDigests.chunks(position)) {
+                digests.add(all.upTo((digests.size() + 1L) * PrefixDigests.CHUNK_BYTES));
+            }
+        }
+        digests.add(hasher.digestSoFar());
+        verifiedBytes = position;
+    }
+
+    /** Withdraws all bytes. Call this before the file is truncated. */
+    synchronized void withdraw() {
+        truncations++;
+        verifiedBytes = 0;
+        digests.clear();
+    }
+
+    void close() {
+        isClosed = true;
+    }
+
+    /** Returns true once the partial file is closed. It may be a kept file then. */
+    public boolean isClosed() {
+        return isClosed;
+    }
+
+    /** Stops the relaying, because a peer got other bytes than those that were written. */
+    public void doubt() {
+        isDoubted = true;
+    }
+
+    public boolean isDoubted() {
+        return isDoubted;
+    }
+
+    /** Returns true if {@code peer} may wait for this file. */
+    public boolean isFor(NodeId peer) {
+        return !isDoubted && isFor.test(peer);
+    }
+
+    /** Opens the file for reading. Returns null if it has left {@code partial/}. Blocks on the disk. */
+    public @Nullable Reader open() throws StorageException {
+        int before = truncations;
+        Disk.Reader in = disk.read(place);
+        return in == null ? null : new Reader(in, before);
+    }
+
+    /** Reads the verified bytes, also after the complete file was renamed. Used by one thread. */
+    public final class Reader implements AutoCloseable {
+        private final Disk.Reader in;
+        private final int truncationsBefore;
+
+        private Reader(Disk.Reader in, int truncationsBefore) {
+            this.in = in;
+            this.truncationsBefore = truncationsBefore;
+        }
+
+        public long verifiedBytes() {
+            return verifiedBytes;
+        }
+
+        /** Returns true if the bytes were withdrawn, or if the rest will not come. */
+        public boolean isBroken() {
+            return isDoubted || truncations != truncationsBefore || (isClosed && verifiedBytes < sizeBytes);
+        }
+
+        /** The digest of the bytes before the chunk boundary {@code offset}; null if they are not verified, or if {@link #isBroken}. */
+        public @Nullable Sha256 digestUpTo(long offset) {
+            synchronized (Arrival.this) {
+                if (offset > verifiedBytes || isBroken()) {
+                    return null;
+                }
+                return offset == 0 ? Sha256.OF_EMPTY : digests.get((int) PrefixDigests.chunks(offset) - 1);
+            }
+        }
+
+        /** Like {@link Disk.Reader#read}. The write of a verified chunk may still be in flight, so the file can end early for a moment. */
+        public int read(ByteBuffer target, long position) throws StorageException {
+            return in.read(target, position);
+        }
+
+        @Override
+        public void close() {
+            in.close();
+        }
+    }
+}

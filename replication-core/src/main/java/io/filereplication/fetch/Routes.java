@@ -1,0 +1,354 @@
+package io.filereplication.fetch;
+
+import io.filereplication.FileEntry;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The policy that decides from which member this node gets the bytes of a large file, so that the links of all members work.
+ *
+ * <p>A new file flows along a <em>chain</em>, and each member relays it while it arrives. The chain begins at the origin. The voters follow,
+ * and then the listeners, each in the circular order of their ids. All members derive the same chain, and a member waits only for members
+ * before it, so no members wait in a circle.
+ *
+ * <pre>
+ *   n3 puts a file:   n3 -> n4 -> n5 -> n1 -> n2 -> listeners
+ *   n5 is slow:       n3 -> n4 -> n1 -> n2 -> listeners
+ *                            +--> n5
+ * </pre>
+ *
+ * <p>A relay that fails is passed over at once. A slow relay looks like a slow network, so a member finds it by a <em>race</em>: if a member
+ * further up the chain is ahead, and sends four chunks before the relay has sent two, the relay is passed over. Each member begins with the
+ * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays.
+ *
+ * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}.
+ */
+public final class Routes {
+    /** The time between two calls of {@link Leg#review}. */
+    public static final Duration REVIEW_INTERVAL = Duration.ofSeconds(1);
+
+    private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
+    private static final long SECOND = Duration.ofSeconds(1).toNanos();
+
+    /** The members learn of a file at slightly different times, so a relay gets this long to begin. */
+    private static final Duration GRACE = Duration.ofSeconds(1);
+    /** The same for a relay that recently did not begin, for example because of its filter or its build. */
+    private static final Duration SHORT_GRACE = Duration.ofMillis(50);
+
+    /** A rival must be this far ahead, and must send this many bytes to win. */
+    private static final long RACE_BYTES = 4 * CHUNK;
+    /** The rival has lost when the relay has sent this many bytes. Also the size of one request of a race. */
+    private static final long HEAT_BYTES = 2 * CHUNK;
+    /** A relay that sends this much between two reviews is limited by processors, so a rival that hashes nothing would always win. */
+    private static final long FAST_BYTES = 200 * CHUNK;
+    /** A change of the source wastes the requests in flight, so a nearly complete file does not return to a nearer relay. */
+    private static final long MIN_RETURN_BYTES = 16 * CHUNK;
+
+    private static final long FIRST_PAUSE = 4 * SECOND;
+    private static final long MAX_RACE_PAUSE = 16 * SECOND;
+    /** The longest time for which a finding about a relay lasts. */
+    private static final long MEMORY = 64 * SECOND;
+
+    private final NodeId self;
+    private final Membership membership;
+    private final PeerHealth health;
+    private final Ticker ticker;
+    private final Map<NodeId, Link> links = new HashMap<>();
+
+    /** Creates the routes of the node {@code self}. */
+    public Routes(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
+        this.self = self;
+        this.membership = membership;
+        this.health = health;
+        this.ticker = ticker;
+    }
+
+    /** The findings about one peer. All files share them, because they share the peer's link. */
+    private static final class Link {
+        /** The bytes of large files that the peer has sent. */
+        long bytes;
+
+        long slowUntil;
+        /** How long the peer was last passed over; 0 if never. */
+        long slowFor;
+
+        long absentUntil;
+        long nextRace;
+        long racePause = FIRST_PAUSE;
+        /** The number of rivals that were probed. Selects the next one. */
+        int rivals;
+
+        /** The leg that probes a rival now. */
+        @Nullable
+        Leg racer;
+
+        Link(long now) {
+            slowUntil = now;
+            absentUntil = now;
+            nextRace = now;
+        }
+    }
+
+    private Link link(NodeId peer) {
+        if (!links.containsKey(peer)) {
+            links.keySet().retainAll(membership.members());
+        }
+        return links.computeIfAbsent(peer, unknown -> new Link(ticker.nanoTime()));
+    }
+
+    private boolean isFuture(long nanos) {
+        return nanos - ticker.nanoTime() > 0;
+    }
+
+    // The chain.
+
+    /** Returns true if members relay this file. A small file comes straight from its origin, because a hop would only delay it. */
+    public static boolean isRelayed(long sizeBytes) {
+        return sizeBytes > Fetcher.SMALL_FILE_BYTES;
+    }
+
+    private Comparator<NodeId> chainOf(NodeId origin) {
+        Set<NodeId> voters = membership.voters();
+        return Comparator.comparing((NodeId member) -> !member.equals(origin))
+                .thenComparing(member -> !voters.contains(member))
+                .thenComparing(member -> member.compareTo(origin) < 0)
+                .thenComparing(Comparator.naturalOrder());
+    }
+
+    /** Returns true if {@code peer} comes after this node in the chain of {@code origin}, and so may wait for this node. */
+    public boolean feeds(NodeId peer, NodeId origin) {
+        return chainOf(origin).compare(self, peer) < 0;
+    }
+
+    /** The usable members between the origin of {@code entry} and this node, the nearest first. */
+    public synchronized List<NodeId> relays(FileEntry entry) {
+        NodeId origin = entry.originNodeId();
+        Comparator<NodeId> chain = chainOf(origin);
+        return membership.members().stream()
+                .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0)
+                .filter(peer -> isWell(peer, entry) && !isFuture(link(peer).slowUntil))
+                .sorted(chain.reversed())
+                .toList();
+    }
+
+    private boolean isWell(NodeId peer, FileEntry entry) {
+        return health.condition(peer) == PeerHealth.Condition.WELL && !health.hasBadCopy(peer, entry.path());
+    }
+
+    /** How long after the start of a transfer {@code relay} may still lack the file. */
+    public synchronized Duration grace(NodeId relay) {
+        return isFuture(link(relay).absentUntil) ? SHORT_GRACE : GRACE;
+    }
+
+    /** Records that {@code relay} lacked a file after its {@link #grace}. */
+    public synchronized void didNotBegin(NodeId relay) {
+        Link link = link(relay);
+        if (!isFuture(link.absentUntil)) {
+            link.absentUntil = ticker.nanoTime() + MEMORY;
+        }
+    }
+
+    private void passOver(NodeId relay) {
+        Link link = link(relay);
+        boolean isAgain = link.slowFor > 0 && isFuture(link.slowUntil + MEMORY);
+        link.slowFor = isAgain ? Math.min(2 * link.slowFor, MEMORY) : FIRST_PAUSE;
+        link.slowUntil = ticker.nanoTime() + link.slowFor;
+        link.nextRace = link.slowUntil;
+        link.racePause = FIRST_PAUSE;
+        link.rivals = 0;
+    }
+
+    // One transfer.
+
+    /**
+     * Begins a leg of the transfer of {@code entry}.
+     *
+     * @param position the number of bytes that are here
+     * @param earlierLegs the number of legs of this transfer that a review has ended
+     */
+    public synchronized Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
+        return new Leg(entry, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
+    }
+
+    /** A request whose only result is if {@code peer} sends the range. */
+    public record Probe(NodeId peer, long offset, long length) {}
+
+    private enum Stage {
+        IDLE,
+        /** Has a nearer relay caught up? */
+        RETURN,
+        /** Is the rival ahead? */
+        LEAD,
+        RACE
+    }
+
+    /** The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a better source. */
+    public final class Leg {
+        private final FileEntry entry;
+        private final NodeId source;
+        private final Link link;
+        private final long noReturnBefore;
+        private final long slowUntilBefore;
+
+        private long position;
+        private long bytesAtReview;
+        /** The most bytes that the source has sent between two reviews. */
+        private long bestBytes;
+
+        private boolean hasEnded;
+        private boolean hasNearerRelay;
+
+        private Stage stage = Stage.IDLE;
+        /** The source and the relays between it and the rival. */
+        private List<NodeId> challenged = List.of();
+
+        private long bytesAtRace;
+        private long rivalBytes;
+
+        private Leg(FileEntry entry, NodeId source, long position, long noReturnBefore) {
+            this.entry = entry;
+            this.source = source;
+            this.position = position;
+            this.noReturnBefore = noReturnBefore;
+            this.link = link(source);
+            this.slowUntilBefore = link.slowUntil;
+            this.bytesAtReview = link.bytes;
+        }
+
+        /** Records verified bytes from the source. */
+        public void received(long bytes) {
+            synchronized (Routes.this) {
+                position += bytes;
+                link.bytes += bytes;
+            }
+        }
+
+        /** Returns true if the transfer should end this leg and choose its source again. */
+        public boolean hasBetterSource() {
+            synchronized (Routes.this) {
+                return hasNearerRelay || link.slowUntil != slowUntilBefore;
+            }
+        }
+
+        public boolean isOver() {
+            synchronized (Routes.this) {
+                return hasEnded || hasBetterSource();
+            }
+        }
+
+        public void end() {
+            synchronized (Routes.this) {
+                hasEnded = true;
+            }
+        }
+
+        /** Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to {@link #probed}. */
+        public @Nullable Probe review() {
+            synchronized (Routes.this) {
+                long bytes = link.bytes - bytesAtReview;
+                bytesAtReview = link.bytes;
+                if (bytes >= FAST_BYTES || isOver()) {
+                    bestBytes = bytes;
+                    return null;
+                }
+                if (2 * (bytes + CHUNK) < bestBytes) {
+                    // The source has become much slower, so earlier races say nothing.
+                    bestBytes = 0;
+                    link.nextRace = ticker.nanoTime();
+                    link.racePause = FIRST_PAUSE;
+                    link.rivals = 0;
+                }
+                bestBytes = Math.max(bestBytes, bytes);
+                Probe probe = nearerRelay();
+                return probe == null ? rival() : probe;
+            }
+        }
+
+        private @Nullable Probe nearerRelay() {
+            List<NodeId> relays = relays(entry);
+            if (relays.isEmpty()
+                    || chainOf(entry.originNodeId()).compare(relays.get(0), source) <= 0
+                    || isFuture(noReturnBefore)
+                    || entry.sizeBytes() - position < MIN_RETURN_BYTES) {
+                return null;
+            }
+            stage = Stage.RETURN;
+            // A relay that shares its source with this node cannot catch up, so it may be a little behind.
+            return new Probe(relays.get(0), Math.max(CHUNK, position - RACE_BYTES), 0);
+        }
+
+        private @Nullable Probe rival() {
+            stage = Stage.IDLE;
+            NodeId origin = entry.originNodeId();
+            boolean isRacing = link.racer != null && !link.racer.isOver();
+            if (source.equals(origin) || feeds(source, origin) || isRacing || isFuture(link.nextRace)) {
+                return null;
+            }
+            Comparator<NodeId> chain = chainOf(origin);
+            List<NodeId> above = new ArrayList<>(List.of(source));
+            relays(entry).stream()
+                    .filter(relay -> chain.compare(relay, source) < 0)
+                    .forEach(above::add);
+            if (!origin.equals(self) && membership.members().contains(origin) && isWell(origin, entry)) {
+                above.add(origin);
+            }
+            if (above.size() == 1) {
+                return null;
+            }
+            // Each rival is probed twice before the next, so that members nearer to a slow relay move first.
+            int distance = 1 + Math.floorMod(link.rivals++ / 2, above.size() - 1);
+            challenged = above.subList(0, distance);
+            link.racer = this;
+            stage = Stage.LEAD;
+            return new Probe(above.get(distance), Math.min(entry.sizeBytes(), position + RACE_BYTES), 0);
+        }
+
+        /** Returns true if the result of the running probe no longer matters. */
+        public boolean isProbeDecided() {
+            synchronized (Routes.this) {
+                return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= HEAT_BYTES);
+            }
+        }
+
+        /** Takes the result of a probe, and returns the next probe of this review, or null. */
+        public @Nullable Probe probed(Probe probe, boolean wasSent) {
+            synchronized (Routes.this) {
+                boolean isOpen = wasSent && !isProbeDecided();
+                if (stage == Stage.RETURN) {
+                    hasNearerRelay = isOpen;
+                    return isOver() ? null : rival();
+                }
+                if (stage == Stage.LEAD && isOpen) {
+                    stage = Stage.RACE;
+                    bytesAtRace = link.bytes;
+                    rivalBytes = 0;
+                    long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - HEAT_BYTES);
+                    return new Probe(probe.peer(), offset, Math.min(HEAT_BYTES, probe.offset() - offset));
+                }
+                if (stage == Stage.RACE && isOpen) {
+                    rivalBytes += probe.length();
+                    if (rivalBytes < RACE_BYTES) {
+                        return probe;
+                    }
+                    challenged.forEach(Routes.this::passOver);
+                } else if (stage == Stage.RACE) {
+                    link.nextRace = ticker.nanoTime() + link.racePause;
+                    link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
+                }
+                link.racer = null;
+                stage = Stage.IDLE;
+                return null;
+            }
+        }
+    }
+}

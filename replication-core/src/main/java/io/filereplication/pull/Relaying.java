@@ -1,0 +1,136 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
+import io.filereplication.fetch.PeerProbe;
+import io.filereplication.fetch.Routes;
+import io.filereplication.time.Backoff;
+import io.filereplication.time.Scheduler;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The way of one attempt along the chain of its file. Carries out the decisions of {@link Routes}: waits for a relay to begin, and probes
+ * other members on a second worker while the attempt fetches.
+ *
+ * <p>Used by the thread of the attempt.
+ */
+final class Relaying {
+    private static final Backoff POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
+
+    private final Routes routes;
+    private final PeerProbe probes;
+    private final Scheduler scheduler;
+    private final ActiveThreads threads;
+    private final FileEntry entry;
+    private final List<NodeId> candidates;
+
+    private List<NodeId> relays = List.of();
+    private long begunNanos;
+    private Duration pause = Duration.ZERO;
+    private Routes.@Nullable Leg leg;
+    private int legs;
+
+    /** {@code candidates} are the peers to try after the relays. */
+    Relaying(
+            PullerPeers.Chain chain,
+            Scheduler scheduler,
+            ActiveThreads threads,
+            FileEntry entry,
+            List<NodeId> candidates) {
+        this.routes = chain.routes();
+        this.probes = chain.probes();
+        this.scheduler = scheduler;
+        this.threads = threads;
+        this.entry = entry;
+        this.candidates = candidates;
+    }
+
+    /** The peers to try now, in order. */
+    List<NodeId> peers() {
+        relays = routes.relays(entry);
+        Set<NodeId> peers = new LinkedHashSet<>(relays);
+        peers.addAll(candidates);
+        return List.copyOf(peers);
+    }
+
+    /** Returns true if {@code peer} is one of the relays of the last {@link #peers}. */
+    boolean isRelay(NodeId peer) {
+        return relays.contains(peer);
+    }
+
+    /** Sleeps and returns true if {@code peer} lacks the file, but is a relay that may still begin. */
+    boolean awaitsBegin(NodeId peer) throws InterruptedException {
+        if (!isRelay(peer)) {
+            return false;
+        }
+        if (scheduler.nanoTime() - begunNanos >= routes.grace(peer).toNanos()) {
+            if (peer.equals(relays.get(0))) {
+                routes.didNotBegin(peer);
+            }
+            return false;
+        }
+        pause = POLL.after(pause);
+        scheduler.sleep(pause);
+        return true;
+    }
+
+    /** Begins to review a fetch from {@code source}. Close the result when the fetch has ended. */
+    Review review(NodeId source, long position) {
+        if (leg == null) {
+            begunNanos = scheduler.nanoTime();
+        }
+        leg = routes.begin(entry, source, position, legs);
+        return new Review(leg);
+    }
+
+    /** Returns true if a review has ended the last leg. */
+    boolean hasBetterSource() {
+        return leg != null && leg.hasBetterSource();
+    }
+
+    /** Chooses the peers again, because a review has ended the leg. */
+    List<NodeId> reroute() {
+        legs++;
+        return peers();
+    }
+
+    /** Reviews one leg periodically. */
+    final class Review implements AutoCloseable {
+        final Routes.Leg leg;
+        private volatile Scheduler.Cancellable timer;
+
+        private Review(Routes.Leg leg) {
+            this.leg = leg;
+            this.timer = later();
+        }
+
+        private Scheduler.Cancellable later() {
+            return scheduler.executeAfter(Routes.REVIEW_INTERVAL, () -> threads.run(this::run));
+        }
+
+        private void run() throws InterruptedException {
+            Routes.Probe probe = leg.review();
+            while (probe != null) {
+                boolean wasSent = false;
+                try {
+                    wasSent = probes.sends(probe.peer(), entry, probe.offset(), probe.length(), leg::isProbeDecided);
+                } finally {
+                    probe = leg.probed(probe, wasSent);
+                }
+            }
+            if (!leg.isOver()) {
+                timer = later();
+            }
+        }
+
+        @Override
+        public void close() {
+            leg.end();
+            timer.cancel();
+        }
+    }
+}

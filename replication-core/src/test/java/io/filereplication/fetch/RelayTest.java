@@ -1,0 +1,159 @@
+package io.filereplication.fetch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixHasher;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.loopback.SampleFiles;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.testing.MapManifest;
+import io.filereplication.testing.WatchedStore;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Objects;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Fetches from a peer with a real store that is still receiving the file. */
+final class RelayTest extends FetchFixture {
+    private final byte[] content = SampleFiles.content(1, 10 * MIB + 5);
+    private final FileEntry entry = SampleFiles.entry("large", 1, NodeId.of("origin"), content);
+    private final WatchedStore store =
+            new WatchedStore(new MemoryDisk(), new MapManifest(), any -> true, scheduler, () -> Instant.EPOCH);
+    private final PrefixHasher hasher = new PrefixHasher();
+    private final PartialFile partial;
+    private final Arrival arrival;
+    private boolean isDownstream = true;
+
+    RelayTest() throws StorageException {
+        partial = store.files().receive(entry);
+        arrival = Objects.requireNonNull(partial.relay(requester -> isDownstream));
+    }
+
+    @BeforeEach
+    void serveTheStore() {
+        peer.serve(store.files());
+    }
+
+    @AfterEach
+    void closeTheStore() {
+        partial.close();
+        store.close();
+        scheduler.close();
+    }
+
+    @Test
+    void chunksArePassedOnAsTheyArrive() throws Exception {
+        for (int chunk = 1; chunk <= 11; chunk++) {
+            scheduler.schedule(Duration.ofSeconds(5L * chunk), () -> arrives(1));
+        }
+        FetchItem item = item(entry, content, 0);
+
+        assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(content.length));
+        assertThat(partialBytes(item)).isEqualTo(content);
+        assertThat(peer.server().stats().waits()).isPositive();
+    }
+
+    @Test
+    void anArrivingFileIsNeitherReadNorHeld() throws Exception {
+        arrives(11);
+
+        assertThat(store.files().open(entry.path(), entry.sha256(), entry.sizeBytes()))
+                .isInstanceOf(LocalFiles.Opening.NotHere.class);
+        assertThat(store.files().hold(List.of(entry))).containsExactly(-1L);
+    }
+
+    @Test
+    void bytesOfAnEarlierAttemptArePassedOnOnlyAfterALaterChunkHasVerifiedThem() throws Exception {
+        write(3);
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
+
+        arrives(1);
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 4 * MIB);
+    }
+
+    @Test
+    void aRelayThatStopsEndsTheResponseAtOnce() throws Exception {
+        arrives(2);
+        scheduler.schedule(Duration.ofMillis(100), partial::close);
+        long begun = scheduler.nanoTime();
+
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 2 * MIB);
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun)).isLessThan(Duration.ofSeconds(1));
+    }
+
+    @Test
+    void bytesThatTheRelayHasDroppedAreNotMixedWithNewOnes() throws Exception {
+        arrives(2);
+        scheduler.schedule(Duration.ofMillis(100), () -> {
+            try {
+                partial.truncate(0);
+                byte[] other = SampleFiles.content(2, 4 * MIB);
+                partial.append(ByteBuffer.wrap(other));
+                arrival.verified(SampleFiles.hasher(other, other.length));
+            } catch (StorageException e) {
+                throw new AssertionError(e);
+            }
+        });
+
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 2 * MIB);
+    }
+
+    @Test
+    void anEarlierMemberOfTheChainCannotWaitForALaterOne() throws Exception {
+        arrives(2);
+        isDownstream = false;
+
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
+    }
+
+    @Test
+    void aProbeOrAPeerThatIsFarAheadDoesNotWait() throws Exception {
+        arrives(1);
+        long begun = scheduler.nanoTime();
+
+        assertThat(fetcher.sends(PEER, entry, MIB, 0, () -> false)).isTrue();
+        assertThat(fetcher.sends(PEER, entry, 0, MIB, () -> false)).isTrue();
+        assertThat(fetcher.sends(PEER, entry, 2 * MIB, 0, () -> false)).isFalse();
+        assertFailed(fetch(item(entry, content, 10 * MIB)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
+        assertThat(scheduler.nanoTime()).isEqualTo(begun);
+    }
+
+    @Test
+    void aRelayThatSentBadBytesStopsRelayingAndDoesNotTrustItsCopy() throws Exception {
+        arrives(2);
+        fetcher.reportMismatch(PEER, entry);
+        arrives(9);
+
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
+        assertThat(store.files()
+                        .keep(List.of(new LocalFiles.Whole(partial, hasher.digests())))
+                        .get(0))
+                .isPresent();
+        assertThat(store.files().isKept(entry)).isFalse();
+    }
+
+    private void arrives(int chunks) {
+        write(chunks);
+        arrival.verified(hasher);
+    }
+
+    private void write(int chunks) {
+        int from = (int) hasher.position();
+        ByteBuffer bytes = ByteBuffer.wrap(content, from, Math.min(chunks * MIB, content.length - from));
+        hasher.update(bytes.duplicate());
+        try {
+            partial.append(bytes);
+        } catch (StorageException e) {
+            throw new AssertionError(e);
+        }
+    }
+}

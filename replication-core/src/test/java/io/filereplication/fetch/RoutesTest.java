@@ -1,0 +1,195 @@
+package io.filereplication.fetch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.fetch.Routes.Leg;
+import io.filereplication.fetch.Routes.Probe;
+import io.filereplication.loopback.SteppedScheduler;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+
+/** The voters are n1 to n5, and the listeners are a1 and z1. */
+final class RoutesTest {
+    private static final long MIB = 1 << 20;
+    private static final Membership GROUP = new Membership() {
+        @Override
+        public Set<NodeId> members() {
+            return Set.copyOf(ids("a1 n1 n2 n3 n4 n5 z1"));
+        }
+
+        @Override
+        public Set<NodeId> voters() {
+            return Set.copyOf(ids("n1 n2 n3 n4 n5"));
+        }
+    };
+
+    private final SteppedScheduler time = new SteppedScheduler();
+    private final PeerHealth health = new PeerHealth(time);
+    private final Routes routes = routesOf("n5");
+    private final FileEntry file = putBy("n1");
+
+    @Test
+    void theChainBeginsAtTheOriginAndEndsWithTheListeners() {
+        assertThat(routesOf("n4").relays(putBy("n3"))).isEmpty();
+        assertThat(routesOf("n2").relays(putBy("n3"))).isEqualTo(ids("n1 n5 n4"));
+        assertThat(routesOf("a1").relays(putBy("n3"))).isEqualTo(ids("z1 n2 n1 n5 n4"));
+        assertThat(routesOf("a1").relays(putBy("z1"))).isEqualTo(ids("n5 n4 n3 n2 n1"));
+    }
+
+    @Test
+    void aMemberFeedsExactlyThoseThatMayAskIt() {
+        for (NodeId origin : GROUP.members()) {
+            for (NodeId one : GROUP.members()) {
+                List<NodeId> relays = routesOf(one.value()).relays(putBy(origin.value()));
+                for (NodeId other : GROUP.members()) {
+                    boolean isBefore = relays.contains(other) || (other.equals(origin) && !one.equals(origin));
+                    assertThat(routesOf(other.value()).feeds(one, origin)).isEqualTo(isBefore);
+                    assertThat(isBefore && routesOf(one.value()).feeds(other, origin))
+                            .isFalse();
+                }
+            }
+        }
+    }
+
+    @Test
+    void relaysThatFailedAreLeftOut() {
+        health.failed(id("n4"));
+        health.sentBadBytes(id("n2"), file.path());
+
+        assertThat(routes.relays(file)).isEqualTo(ids("n3"));
+    }
+
+    @Test
+    void aRelayThatDidNotBeginGetsLittleTimeForAWhile() {
+        Duration usual = routes.grace(id("n4"));
+        routes.didNotBegin(id("n4"));
+        assertThat(routes.grace(id("n4"))).isLessThan(usual.dividedBy(10));
+
+        time.advance(Duration.ofMinutes(2));
+        assertThat(routes.grace(id("n4"))).isEqualTo(usual);
+    }
+
+    @Test
+    void aRelayThatLosesARaceIsPassedOverByAllItsTransfers() {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg other = routes.begin(file, id("n4"), 0, 0);
+
+        assertThat(review(leg, 0))
+                .containsExactly(
+                        new Probe(id("n3"), 4 * MIB, 0),
+                        new Probe(id("n3"), 2 * MIB, 2 * MIB),
+                        new Probe(id("n3"), 2 * MIB, 2 * MIB));
+        assertThat(List.of(leg, other)).allMatch(Leg::hasBetterSource);
+        assertThat(routes.relays(file)).isEqualTo(ids("n3 n2"));
+    }
+
+    @Test
+    void aRelayThatKeepsUpStaysAndIsRacedLessOften() {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        List<Integer> races = new ArrayList<>();
+        for (int second = 1; second <= 50; second++) {
+            leg.received(10 * MIB);
+            if (!review(leg, 2 * MIB).isEmpty()) {
+                races.add(second);
+            }
+        }
+
+        assertThat(races).containsExactly(1, 5, 13, 29, 45);
+        assertThat(leg.hasBetterSource()).isFalse();
+    }
+
+    @Test
+    void aRelayThatStallsIsRacedAtTheNextReview() {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        leg.received(10 * MIB);
+        review(leg, 2 * MIB);
+
+        review(leg, 0);
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    @Test
+    void aRelayThatIsLimitedByProcessorsIsNotRaced() {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        leg.received(500 * MIB);
+
+        assertThat(review(leg, 0)).isEmpty();
+    }
+
+    @Test
+    void rivalsThatAreNotAheadAreProbedFromTheNearestToTheOrigin() {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        List<NodeId> rivals = new ArrayList<>();
+        for (int i = 0; i < 4; i++) {
+            Probe probe = Objects.requireNonNull(leg.review());
+            rivals.add(probe.peer());
+            assertThat(leg.probed(probe, false)).isNull();
+        }
+        assertThat(rivals).isEqualTo(ids("n3 n3 n2 n2"));
+
+        assertThat(review(leg, 0)).allMatch(probe -> probe.peer().equals(id("n1")));
+        assertThat(routes.relays(file)).isEmpty();
+    }
+
+    @Test
+    void aTransferReturnsToANearerRelayThatHasCaughtUp() {
+        review(routes.begin(file, id("n4"), 0, 0), 0);
+        Leg leg = routes.begin(file, id("n3"), 20 * MIB, 1);
+        assertThat(review(leg, 2 * MIB)).noneMatch(probe -> probe.peer().equals(id("n4")));
+
+        time.advance(Duration.ofSeconds(4));
+        assertThat(review(leg, 0)).containsExactly(new Probe(id("n4"), 18 * MIB, 0));
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    /** Runs the next review, in which each probe is answered. The source sends {@code bytes} during each probe that has data. */
+    private List<Probe> review(Leg leg, long bytes) {
+        time.advance(Routes.REVIEW_INTERVAL);
+        List<Probe> probes = new ArrayList<>();
+        for (@Nullable Probe probe = leg.review(); probe != null; probe = leg.probed(probe, true)) {
+            probes.add(probe);
+            leg.received(probe.length() == 0 ? 0 : bytes);
+        }
+        return probes;
+    }
+
+    private Routes routesOf(String self) {
+        return new Routes(id(self), GROUP, health, time);
+    }
+
+    private static FileEntry putBy(String origin) {
+        Lsn lsn = new Lsn(1, 0);
+        return new FileEntry(
+                FilePath.of("large"),
+                Sha256.OF_EMPTY,
+                1_000 * MIB,
+                id(origin),
+                Instant.EPOCH,
+                Attributes.NONE,
+                lsn,
+                lsn);
+    }
+
+    private static NodeId id(String name) {
+        return NodeId.of(name);
+    }
+
+    private static List<NodeId> ids(String names) {
+        return Stream.of(names.split(" ")).map(NodeId::of).collect(Collectors.toList());
+    }
+}
