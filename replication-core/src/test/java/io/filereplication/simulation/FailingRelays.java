@@ -34,7 +34,7 @@ final class FailingRelays {
         Failure failure = new Failure(
                 List.of(RelayFault.values()).get(kind / Phase.values().length),
                 List.of(Phase.values()).get(kind % Phase.values().length),
-                random.nextInt(2, MEMBERS + 1),
+                random.nextInt(2, MEMBERS), // the last member relays to nobody
                 random.nextInt(CHUNKS));
         int bytes = CHUNKS * PrefixDigests.CHUNK_BYTES - random.nextInt(PrefixDigests.CHUNK_BYTES);
         return new Plan(seed, MEMBERS, bytes, BYTES_PER_SECOND, random.nextInt(4) > 0, failure);

@@ -15,5 +15,7 @@ enum RelayFault {
     /** It reaches nobody, and no connection is reset. */
     CUT_OFF,
     /** Its disk returns wrong bytes. */
-    WRONG_BYTES
+    WRONG_BYTES,
+    /** It fetches from the origin and serves only complete files, as builds without relays do. */
+    OLD_BUILD
 }

@@ -1,6 +1,9 @@
 package io.filereplication.simulation;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.fetch.Fetcher;
 import io.filereplication.PrefixDigests;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,12 +25,6 @@ final class Spread {
     private static final long TIMEOUT_SECONDS = 600;
     private static final int SLOWER = 10;
     private static final int SWITCH_PERMILLE = 100;
-    private static final Variant DEFAULT_LIMITS = new Variant() {
-        @Override
-        public boolean hasSmallLimits() {
-            return false;
-        }
-    };
 
     /** The part of a run in which a member fails. */
     enum Phase {
@@ -55,6 +52,10 @@ final class Spread {
             long bytesPerSecond,
             boolean waitsForMajority,
             @Nullable Failure failure) {
+        boolean fails(NodeId node, RelayFault how) {
+            return failure != null && failure.fault() == how && node.equals(NodeId.of("n" + failure.member()));
+        }
+
         /** The time of one copy over one link. */
         double limitSeconds() {
             return (double) sizeBytes / bytesPerSecond;
@@ -88,11 +89,37 @@ final class Spread {
         this.plan = plan;
         this.kernel = new Kernel(random.nextLong(), SWITCH_PERMILLE, pool, trace);
         long seed = random.nextLong() << 1 | (plan.waitsForMajority() ? 0 : 1);
-        this.world = new World(kernel, seed, plan.members() + 1, DEFAULT_LIMITS, Wanted.EVERYTHING);
+        this.world = new World(kernel, seed, plan.members() + 1, new Nodes(), Wanted.EVERYTHING);
         this.links = world.network().links();
         this.members = world.nodes().subList(0, plan.members());
         this.origin = members.get(0);
         this.newcomer = world.nodes().get(plan.members());
+    }
+
+    /** The nodes have the default limits, and must blame no member for wrong bytes that another member has made. */
+    private final class Nodes implements Variant {
+        @Override
+        public boolean hasSmallLimits() {
+            return false;
+        }
+
+        @Override
+        public boolean relays(SimulatedNode node) {
+            return !plan.fails(node.id(), RelayFault.OLD_BUILD);
+        }
+
+        @Override
+        public Fetcher fetcher(Fetcher fetcher, SimulatedNode node) {
+            return new ForwardingFetcher(fetcher) {
+                @Override
+                public void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException {
+                    if (!plan.fails(peer, RelayFault.WRONG_BYTES)) {
+                        world.checks().violated(node, peer + " is blamed for wrong bytes that it has not made");
+                    }
+                    super.reportMismatch(peer, entry);
+                }
+            };
+        }
     }
 
     static Outcome run(Plan plan, CarrierPool pool, Trace trace) {
@@ -194,6 +221,7 @@ final class Spread {
                         .filter(other -> other != member)
                         .forEach(other -> world.network().cut(member.id(), other.id(), true));
             case WRONG_BYTES -> member.misreads(true);
+            case OLD_BUILD -> {} // since its start
         }
     }
 

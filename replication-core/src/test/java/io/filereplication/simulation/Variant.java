@@ -29,6 +29,11 @@ interface Variant {
         return true;
     }
 
+    /** False if this node takes no part in chains. */
+    default boolean relays(SimulatedNode node) {
+        return true;
+    }
+
     /** Of 100 files, how many have several chunks: a bug in resuming shows only there. */
     default int largeFilesPercent() {
         return 3;
