@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Nodes of one group, each in its own process. Files are put on the leader, and the other nodes pull them. */
 final class NodeGroup implements AutoCloseable {
-    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(60);
+    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(180);
 
     private final Workspace workspace;
     private final Path directory;

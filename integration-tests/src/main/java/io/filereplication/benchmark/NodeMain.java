@@ -42,6 +42,9 @@ final class NodeMain {
             builder.setCopies(1); // the others then pull the file, and pulling is measured
         } else {
             properties.setBoolean(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, true);
+            // Five or more nodes that start on the same processors need longer for their first votes.
+            RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
+            RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
         }
         PublishedFiles published = new PublishedFiles();
         try (MemoryPeaks memory = new MemoryPeaks();

@@ -323,7 +323,7 @@ final class Checks {
         }
         Sha256 digest = world.book().digestOfKnown(bytes);
         Life life = node.life();
-        boolean isGood = digest != null && name.startsWith(digest.hex());
+        boolean isGood = digest != null && name.startsWith(digest.hex()) && !node.misreads();
         if (life == null || digest == null || !isGood || isPublished(node, name, digest)) {
             return;
         }

@@ -259,13 +259,15 @@ final class Life {
                 health,
                 scheduler,
                 isSmall ? HOLD_TIMEOUT : config.progressTimeout(),
-                true,
+                world.variant().relays(node),
                 NodeLog.of(node.id(), GROUP, scheduler));
         PullerPeers peers = new PullerPeers(
                 watched,
                 watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
                 members,
-                new PullerPeers.Chain(new Routes(node.id(), members, health, scheduler), real));
+                world.variant().relays(node)
+                        ? new PullerPeers.Chain(new Routes(node.id(), members, health, scheduler), real)
+                        : null);
         PullerHost host = new PullerHost(
                 world.variant().opened(apply.opened()),
                 application,

@@ -3,8 +3,8 @@ package io.filereplication.simulation;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.fetch.Fetcher;
 import io.filereplication.PrefixDigests;
+import io.filereplication.fetch.Fetcher;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -66,7 +66,7 @@ final class Spread {
      * The result of a run. The times are seconds, and NaN if the run did not get so far.
      *
      * @param everywhere until each member that did not fail has published the file
-     * @param catchUp from the start of the new member until it has published the file
+     * @param catchUp from the moment at which the new member has the log until it has published the file
      * @param originCopies the bytes that the origin has sent until {@code everywhere}, over the size of the file
      */
     record Outcome(double put, double everywhere, double catchUp, double originCopies, List<String> violations) {}
@@ -181,10 +181,13 @@ final class Spread {
     }
 
     private boolean catchUp() {
-        long begun = kernel.now();
         world.log().setMembers(new TreeSet<>(world.ids()));
         kernel.signal(world.log().grew);
         newcomer.start();
+        if (!await("the start of the new member", () -> isCurrent(newcomer))) {
+            return false;
+        }
+        long begun = kernel.now();
         boolean arrived = await("the file on the new member", () -> {
             failIfDue(Phase.CATCH_UP);
             return has(newcomer);
