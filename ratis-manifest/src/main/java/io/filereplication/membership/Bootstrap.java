@@ -88,6 +88,14 @@ final class Bootstrap {
         return find(reply -> true).map(this::awaitLeader).orElseGet(() -> newGroup(isTimedOut));
     }
 
+    /**
+     * Returns the standing once the log has its first entry. A listener may have been a voter, with a log that is lost. While it replays the
+     * configurations of that time, Ratis makes it a follower again, so it must abstain until it has caught up.
+     */
+    Standing afterFirstEntry() {
+        return isListener ? new Standing(Kind.RECOVERING, "") : Standing.VOTING;
+    }
+
     /** No member that responds has a history. */
     private Standing newGroup(boolean isTimedOut) {
         if (!isListed) {

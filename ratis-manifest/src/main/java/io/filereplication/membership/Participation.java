@@ -306,7 +306,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 return deciding.decide(isTimedOut());
             }
             bootstrap = null;
-            return Standing.VOTING;
+            return deciding.afterFirstEntry();
         }
         boolean isCurrent = host.isCurrent().getAsBoolean();
         UUID history = log.history();

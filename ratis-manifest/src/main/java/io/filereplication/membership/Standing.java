@@ -16,7 +16,7 @@ public record Standing(Kind kind, String reason) {
         WAITING,
         /** The log is empty, and the group exists without this node. Accepts the entries of a leader that adds it. */
         ABSENT,
-        /** The Raft directory is older than it was. Accepts entries, and votes again when it has caught up. */
+        /** The Raft directory is older than it was, or may be. Accepts entries, and votes again when it has caught up. */
         RECOVERING,
         /** The node cannot tell which votes and entries it has promised. It needs an empty Raft directory and a new id. */
         LOST

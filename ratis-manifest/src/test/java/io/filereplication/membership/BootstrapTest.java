@@ -105,6 +105,15 @@ final class BootstrapTest {
         assertThat(listenerAfter(false, Set.of()).reason()).contains("began with n1 as a voter", "member remove n1");
     }
 
+    /** The log may begin with a configuration in which the listener is a voter. */
+    @Test
+    void aListenerWithANewLogAbstainsUntilItHasCaughtUp() {
+        assertThat(new Bootstrap(SELF, List.of(), true, true, null).afterFirstEntry())
+                .isEqualTo(new Standing(Kind.RECOVERING, ""));
+        assertThat(new Bootstrap(SELF, List.of(), true, false, null).afterFirstEntry())
+                .isEqualTo(Standing.VOTING);
+    }
+
     private static Standing listenerAfter(boolean hasWritten, Set<NodeId> listeners) {
         Bootstrap bootstrap = new Bootstrap(SELF, List.of(), true, true, null);
         NodeId witness = OTHERS.get(0);

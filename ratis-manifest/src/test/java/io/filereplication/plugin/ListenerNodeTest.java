@@ -148,7 +148,13 @@ class ListenerNodeTest {
         put(leader, "new");
 
         // Ratis starts this server as a follower, because its log has it as a voter.
-        awaitRole(start(settings(listener(n2), "n2").setJoining(true)), NodeStatus.Role.LISTENER);
-        awaitFile("n2", "new");
+        try (FileReplicationNode demoted = start(settings(listener(n2), "n2").setJoining(true))) {
+            awaitRole(demoted, NodeStatus.Role.LISTENER);
+            awaitFile("n2", "new");
+        }
+
+        // On a new disk, the node replays the configurations in which it was a voter.
+        awaitRole(start(settings(listener(n2), "new-disk").setJoining(true)), NodeStatus.Role.LISTENER);
+        awaitFile("new-disk", "new");
     }
 }
