@@ -66,28 +66,6 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return peers(RaftPeerRole.FOLLOWER).stream().map(RaftIds::nodeId).collect(Collectors.toUnmodifiableSet());
     }
 
-    /**
-     * This group without the other listeners, for the write quorum. Requests to listeners would use the origin's link before the commit, and
-     * listeners that hang would occupy the workers that the voters need.
-     */
-    public Membership withoutListenersBut(NodeId self) {
-        return new Membership() {
-            @Override
-            public Set<NodeId> members() {
-                Set<NodeId> members = new TreeSet<>(voters());
-                if (RaftMembership.this.members().contains(self)) {
-                    members.add(self);
-                }
-                return members;
-            }
-
-            @Override
-            public Set<NodeId> voters() {
-                return RaftMembership.this.voters();
-            }
-        };
-    }
-
     /** Returns true if the log's committed entries make {@code id} a member. */
     public boolean isCommittedMember(RaftPeerId id) {
         RaftServer running = server.get();

@@ -116,7 +116,7 @@ final class GroupFiles {
                 context.random()));
         WriteQuorum quorum = new WriteQuorum(
                 self,
-                members.withoutListenersBut(self),
+                members,
                 manifest,
                 this::hold,
                 health,

@@ -31,8 +31,9 @@ import org.slf4j.LoggerFactory;
  * minority of the disks.
  *
  * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Files
- * are offered to all members, which relay the larger ones to each other. In a group that does not relay, larger files are offered to as many
- * voters as are needed, and to another voter if one of them fails.
+ * are offered to all voters, which relay the larger ones to each other. In a group that does not relay, larger files are offered to as many
+ * voters as are needed, and to another voter if one of them fails. Listeners get no request: they would use this node's link before the commit,
+ * and those that hang would occupy the workers that the voters need.
  *
  * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for bulk work,
  * such as a tree, so that a single put does not wait behind thousands of files.
@@ -146,7 +147,6 @@ public final class WriteQuorum {
     private static final class HoldRequest {
         final Wanted wanted;
         final Member member;
-        final boolean isVoter;
         Duration pause = Duration.ZERO;
         /** The number of bytes that the member last reported; -1 until it begins to fetch the file. */
         long received = -1;
@@ -159,10 +159,9 @@ public final class WriteQuorum {
         /** True if the member will never hold the file. */
         boolean isRejected;
 
-        HoldRequest(Wanted wanted, Member member, boolean isVoter, long now) {
+        HoldRequest(Wanted wanted, Member member, long now) {
             this.wanted = wanted;
             this.member = member;
-            this.isVoter = isVoter;
             this.progressNanos = now;
         }
     }
@@ -235,23 +234,18 @@ public final class WriteQuorum {
         for (int left = isForAll ? wanted.next.size() : wanted.call.needed; left > 0; left--) {
             requestNextVoter(wanted);
         }
-        if (isForAll) {
-            others.stream()
-                    .filter(other -> !voters.contains(other))
-                    .forEach(other -> requestHold(wanted, other, false));
-        }
     }
 
     private void requestNextVoter(Wanted wanted) {
         NodeId voter = wanted.next.poll();
         if (voter != null) {
-            requestHold(wanted, voter, true);
+            requestHold(wanted, voter);
         }
     }
 
-    private void requestHold(Wanted wanted, NodeId id, boolean isVoter) {
+    private void requestHold(Wanted wanted, NodeId id) {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
-        HoldRequest request = new HoldRequest(wanted, member, isVoter, scheduler.nanoTime());
+        HoldRequest request = new HoldRequest(wanted, member, scheduler.nanoTime());
         wanted.requests.add(request);
         enqueue(request);
     }
@@ -332,7 +326,7 @@ public final class WriteQuorum {
                     if (response.round() < wanted.call.round) {
                         // This promise may have expired already.
                         again(request, "its log is behind");
-                    } else if (request.isVoter) {
+                    } else {
                         boolean wasOver = wanted.isOver();
                         wanted.holders.add(request.member.id);
                         isDone = !wasOver && wanted.isOver() && --wanted.call.missing == 0;
@@ -391,7 +385,7 @@ public final class WriteQuorum {
     }
 
     private void replace(HoldRequest request) {
-        if (request.isVoter && !request.isReplaced) {
+        if (!request.isReplaced) {
             request.isReplaced = true;
             requestNextVoter(request.wanted);
         }
@@ -404,7 +398,7 @@ public final class WriteQuorum {
             Call call = wanted.call;
             int possible = wanted.next.size();
             for (HoldRequest request : wanted.requests) {
-                possible += request.isVoter && mayHold(request) ? 1 : 0;
+                possible += mayHold(request) ? 1 : 0;
             }
             if (!wanted.isOver() && possible < call.needed) {
                 int here = call.copies - call.needed;

@@ -111,11 +111,11 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aListenerIsAskedAndDoesNotCount() {
+    void aListenerGetsNoRequestAndDoesNotCount() {
         manifest.round(4);
         hasRound(LISTENER, 4);
         CompletableFuture<Long> held = put(10);
-        assertThat(asked).contains(LISTENER);
+        assertThat(asked).contains(B, C).doesNotContain(LISTENER);
         assertThat(held).isNotDone();
         hasRound(C, 4);
         time.advance(Duration.ofSeconds(2));
