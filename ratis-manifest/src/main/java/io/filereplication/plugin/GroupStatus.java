@@ -16,6 +16,7 @@ import io.filereplication.store.LocalFiles;
 import java.util.List;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.jspecify.annotations.Nullable;
@@ -24,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 final class GroupStatus {
     private final LocalStatus local;
     private final Members members;
+    private final Members voters;
     private final GroupMetrics metrics;
 
     /** The state of the snapshot transfers of a server. Its methods must not block. */
@@ -80,6 +82,12 @@ final class GroupStatus {
                 local::file,
                 raft.histories().transport(raft.members()::all),
                 context.continuations());
+        voters = new Members(
+                self,
+                local::node,
+                local::file,
+                raft.histories().transport(() -> raft.members().peers(RaftPeerRole.FOLLOWER)),
+                context.continuations());
     }
 
     private static Reading.Readiness readiness(Puller puller) {
@@ -103,6 +111,11 @@ final class GroupStatus {
 
     Members members() {
         return members;
+    }
+
+    /** This node and the voters, so that a listener that hangs delays no result. */
+    Members voters() {
+        return voters;
     }
 
     GroupMetrics metrics() {

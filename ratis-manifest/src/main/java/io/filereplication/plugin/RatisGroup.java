@@ -252,7 +252,7 @@ final class RatisGroup implements MemberChange.Group {
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            status.members().voters(MEMBER_TIMEOUT).get().forEach((member, result) -> {
+            status.voters().nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
                 if (raft.histories().isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
                 } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {

@@ -4,8 +4,6 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.log.Reasons;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -57,44 +55,20 @@ public final class Members {
 
     /** The status of each member. Completes within {@code timeout}, and never exceptionally. */
     public CompletableFuture<Map<NodeId, MemberAnswer<NodeStatus>>> nodes(Duration timeout) {
-        return collect(
-                node.get(),
-                transport.others(),
-                StatusMessages.request(null),
-                StatusMessages::decodeNode,
-                NodeStatus::id,
-                timeout);
-    }
-
-    /** Like {@link #nodes}, for this node and the voters. A listener that is down does not delay the result. */
-    public CompletableFuture<Map<NodeId, MemberAnswer<NodeStatus>>> voters(Duration timeout) {
-        NodeStatus own = node.get();
-        List<NodeId> others = new ArrayList<>(transport.others());
-        own.members().stream().filter(NodeStatus.Member::isListener).forEach(listener -> others.remove(listener.id()));
-        return collect(own, others, StatusMessages.request(null), StatusMessages::decodeNode, NodeStatus::id, timeout);
+        return collect(node.get(), StatusMessages.request(null), StatusMessages::decodeNode, NodeStatus::id, timeout);
     }
 
     /** The state of {@code path} on each member. Completes within {@code timeout}, and never exceptionally. */
     public CompletableFuture<Map<NodeId, MemberAnswer<FileStatus>>> file(FilePath path, Duration timeout) {
         return collect(
-                file.apply(path),
-                transport.others(),
-                StatusMessages.request(path),
-                StatusMessages::decodeFile,
-                FileStatus::id,
-                timeout);
+                file.apply(path), StatusMessages.request(path), StatusMessages::decodeFile, FileStatus::id, timeout);
     }
 
     private <T> CompletableFuture<Map<NodeId, MemberAnswer<T>>> collect(
-            T own,
-            Collection<NodeId> others,
-            ByteString request,
-            Function<ByteString, T> decode,
-            Function<T, NodeId> sender,
-            Duration timeout) {
+            T own, ByteString request, Function<ByteString, T> decode, Function<T, NodeId> sender, Duration timeout) {
         Map<NodeId, CompletableFuture<MemberAnswer<T>>> pending = new TreeMap<>();
         pending.put(self, CompletableFuture.completedFuture(new MemberAnswer.Answered<>(own)));
-        for (NodeId other : others) {
+        for (NodeId other : transport.others()) {
             pending.computeIfAbsent(
                     other,
                     id -> transport

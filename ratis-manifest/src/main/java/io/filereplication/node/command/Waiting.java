@@ -82,7 +82,7 @@ final class Waiting {
     private void explain() throws InterruptedException, ExecutionException, DisconnectedException {
         NodeStatus here = node.group().members().here();
         Map<NodeId, MemberAnswer<NodeStatus>> replies =
-                node.group().members().voters(MEMBER_TIMEOUT).get();
+                node.group().members().nodes(MEMBER_TIMEOUT).get();
         List<NodeId> voters = here.members().stream()
                 .filter(member -> !member.isListener())
                 .map(NodeStatus.Member::id)
