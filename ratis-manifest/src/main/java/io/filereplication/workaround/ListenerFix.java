@@ -43,8 +43,7 @@ public final class ListenerFix {
     }
 
     private static void endStaging(RaftServer.Division division) {
-        RaftConfiguration configuration = division.getRaftConf();
-        if (configuration.getCurrentPeers(RaftPeerRole.LISTENER).isEmpty()) {
+        if (division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).isEmpty()) {
             return;
         }
         try {
@@ -54,7 +53,8 @@ public final class ListenerFix {
             }
             for (Object appender : ((Stream<?>) call(leader, "getLogAppenders")).toList()) {
                 FollowerInfo follower = ((LogAppender) appender).getFollower();
-                if (configuration.getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
+                // Read after the appender. An older configuration could name a node that is now staged as a voter.
+                if (division.getRaftConf().getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
                     var unused = call(follower, "catchUp");
                 }
             }
