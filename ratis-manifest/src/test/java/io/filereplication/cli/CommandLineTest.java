@@ -27,6 +27,7 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
+import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -557,17 +558,27 @@ class CommandLineTest {
     void commandsThatSayNothingDoNotKeepOthersOutForEver() throws Exception {
         List<SocketChannel> silent = new ArrayList<>();
         try {
-            for (int i = 0; i < 18; i++) {
-                SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX);
-                silent.add(channel);
-                channel.connect(UnixDomainSocketAddress.of(home.resolve("control.socket")));
-            }
-            Said rejected = ask("status", "--local");
+            // An earlier command may keep its place for a moment after its end, and then leave it free.
+            Said rejected = await("all places are taken")
+                    .atMost(TIMEOUT)
+                    .until(
+                            () -> {
+                                for (int i = 0; i < 16; i++) {
+                                    silent.add(SocketChannel.open(
+                                            UnixDomainSocketAddress.of(home.resolve("control.socket"))));
+                                }
+                                return ask("status", "--local");
+                            },
+                            said -> said.code() != 0);
             assertThat(rejected.code()).isEqualTo(ExitCode.FAILED.number());
             assertThat(rejected.err()).contains("already runs 16 commands");
         } finally {
             for (SocketChannel channel : silent) {
-                channel.close();
+                try (channel) {
+                    // Waits until the node has closed its end, so that the next test finds free places.
+                    channel.shutdownOutput();
+                    var unused = Channels.newInputStream(channel).readAllBytes();
+                }
             }
         }
         await("room again").atMost(TIMEOUT).until(() -> ask("status", "--local").code() == 0);
