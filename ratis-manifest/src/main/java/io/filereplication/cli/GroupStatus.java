@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.pull.Transfer;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
@@ -81,8 +82,22 @@ final class GroupStatus {
                     .forEach(failure ->
                             lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
                                     + " attempts): " + failure.reason()));
+            transfers(node)
+                    .forEach(transfer -> lines.add(id + " receives " + transfer.path() + " from "
+                            + String.join(", ", sources(transfer)) + ": " + Amounts.size(transfer.receivedBytes())
+                            + " of "
+                            + Amounts.size(transfer.sizeBytes())));
         });
         return lines.stream().map(Paths::printable).toList();
+    }
+
+    private static List<Transfer> transfers(NodeStatus node) {
+        NodeStatus.ProcessStatus process = node.process();
+        return process == null ? List.of() : process.transfers();
+    }
+
+    private static List<String> sources(Transfer transfer) {
+        return transfer.sources().stream().map(NodeId::value).toList();
     }
 
     private static String missing(NodeStatus node) {
@@ -129,6 +144,15 @@ final class GroupStatus {
                                 "version", failure.version().contentLsn().toString(),
                                 "attempts", failure.attempts(),
                                 "reason", failure.reason()))
+                        .toList());
+        json.put(
+                "transfers",
+                transfers(node).stream()
+                        .map(transfer -> ordered(
+                                "path", transfer.path().value(),
+                                "size", transfer.sizeBytes(),
+                                "received", transfer.receivedBytes(),
+                                "from", sources(transfer)))
                         .toList());
         json.put("statistics", node.statistics());
         return json;

@@ -146,7 +146,8 @@ public final class LocalStatus {
                 Duration.ofNanos(time.nanoTime() - begunNanos),
                 now.freeBytes(),
                 now.totalBytes(),
-                received);
+                received,
+                puller.transfers(NodeStatus.MAX_TRANSFERS));
     }
 
     private RaftServer.@Nullable Division division() {

@@ -3,6 +3,7 @@ package io.filereplication.status;
 import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.pull.Transfer;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -51,6 +52,9 @@ public record NodeStatus(
         @Nullable ProcessStatus process) {
     /** Maximum number of failures in a status. */
     public static final int MAX_FAILURES = 20;
+
+    /** Maximum number of transfers in a status. */
+    public static final int MAX_TRANSFERS = 20;
 
     public NodeStatus {
         Objects.requireNonNull(id, "id");
@@ -148,13 +152,26 @@ public record NodeStatus(
      * @param freeBytes free space on the disk; 0 until it is known
      * @param diskBytes size of the disk; 0 until it is known
      * @param received bytes received from each member since the process began
+     * @param transfers the large files that the node is receiving, at most {@value #MAX_TRANSFERS}
      */
     public record ProcessStatus(
-            String version, Duration uptime, long freeBytes, long diskBytes, Map<NodeId, Long> received) {
+            String version,
+            Duration uptime,
+            long freeBytes,
+            long diskBytes,
+            Map<NodeId, Long> received,
+            List<Transfer> transfers) {
+        /** A process without transfers. */
+        public ProcessStatus(
+                String version, Duration uptime, long freeBytes, long diskBytes, Map<NodeId, Long> received) {
+            this(version, uptime, freeBytes, diskBytes, received, List.of());
+        }
+
         public ProcessStatus {
             Objects.requireNonNull(version, "version");
             Objects.requireNonNull(uptime, "uptime");
             received = Map.copyOf(received);
+            transfers = List.copyOf(transfers);
         }
     }
 

@@ -5,6 +5,7 @@ import io.filereplication.FileVersion;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.pull.Transfer;
 import io.filereplication.status.proto.StatusProtocol.FailureProto;
 import io.filereplication.status.proto.StatusProtocol.FileStatusProto;
 import io.filereplication.status.proto.StatusProtocol.JoiningProto;
@@ -143,6 +144,14 @@ public final class StatusMessages {
                     .setFreeBytes(process.freeBytes())
                     .setDiskBytes(process.diskBytes());
             process.received().forEach((peer, bytes) -> sent.putReceived(peer.value(), bytes));
+            process.transfers()
+                    .forEach(transfer -> sent.addTransfersBuilder()
+                            .setPath(ByteString.copyFrom(transfer.path().toUtf8()))
+                            .setSizeBytes(transfer.sizeBytes())
+                            .setReceivedBytes(transfer.receivedBytes())
+                            .addAllSources(transfer.sources().stream()
+                                    .map(NodeId::value)
+                                    .toList()));
         }
         return message.build().toByteString();
     }
@@ -195,7 +204,16 @@ public final class StatusMessages {
                 Duration.ofMillis(message.getUptimeMillis()),
                 message.getFreeBytes(),
                 message.getDiskBytes(),
-                received);
+                received,
+                message.getTransfersList().stream()
+                        .map(transfer -> new Transfer(
+                                FilePath.ofUtf8(transfer.getPath().toByteArray()),
+                                transfer.getSizeBytes(),
+                                transfer.getReceivedBytes(),
+                                transfer.getSourcesList().stream()
+                                        .map(NodeId::of)
+                                        .toList()))
+                        .toList());
     }
 
     static ByteString encode(MemberLog log) {

@@ -2,12 +2,15 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.pull.Transfer;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -66,6 +69,18 @@ class GroupStatusTest {
         assertThat(after.isHealthy()).isFalse();
     }
 
+    @Test
+    void aTransferNamesItsSources() {
+        Transfer transfer = new Transfer(FilePath.of("big.bin"), 900, 300, List.of(NodeId.of("n2"), NodeId.of("n3")));
+        NodeStatus.ProcessStatus process =
+                new NodeStatus.ProcessStatus("", Duration.ZERO, 0, 0, Map.of(), List.of(transfer));
+        GroupStatus group = GroupStatus.of(List.of(member(status(process, "n1", 100, "n1"))), 100);
+
+        assertThat(group.lines(false)).anyMatch(line -> line.startsWith("n1 receives big.bin from n2, n3: 300"));
+        assertThat(group.lines(true).get(0))
+                .contains("{\"path\":\"big.bin\",\"size\":900,\"received\":300,\"from\":[\"n2\",\"n3\"]}");
+    }
+
     private static MemberProto member(String id, long applied) {
         return member(status(id, applied));
     }
@@ -82,6 +97,15 @@ class GroupStatusTest {
     }
 
     private static NodeStatus status(String id, long applied, @Nullable String leader, String... members) {
+        return status(null, id, applied, leader, members);
+    }
+
+    private static NodeStatus status(
+            NodeStatus.@Nullable ProcessStatus process,
+            String id,
+            long applied,
+            @Nullable String leader,
+            String... members) {
         return new NodeStatus(
                 NodeId.of(id),
                 NodeStatus.Role.FOLLOWER,
@@ -99,6 +123,7 @@ class GroupStatusTest {
                         .toList(),
                 List.of(),
                 List.of(),
-                Map.of());
+                Map.of(),
+                process);
     }
 }

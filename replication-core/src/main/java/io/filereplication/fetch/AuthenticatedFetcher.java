@@ -17,8 +17,10 @@ import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.ResponseReader;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.random.RandomGenerator;
@@ -46,6 +48,9 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private final String name;
     private final NodeLog log;
     private final PeerNews news;
+    /** True while a striped fetch has twice the usual window. One at a time has it, so that many workers do not need twice the memory. */
+    private final AtomicBoolean hasWideWindow = new AtomicBoolean();
+
     private volatile boolean closed;
 
     /**
@@ -85,16 +90,60 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
         try (FetchRun run = new FetchRun(peer, transport, sessions, config, incoming, waiting, files)) {
-            FetchException end = end(peer, run);
+            FetchException end = end(peer, () -> {
+                Routes.Stripes stripes = items.get(0).stripes();
+                if (stripes != null && items.size() == 1) {
+                    fetchStriped(peer, files.get(0), stripes, waiting);
+                }
+                run.run();
+            });
             List<FetchOutcome> outcomes =
                     files.stream().map(file -> file.outcomeOr(end)).toList();
-            judge(peer, run.hasResponded(), items, outcomes);
+            List<FetchException> failures = new ArrayList<>();
+            for (int i = 0; i < items.size(); i++) {
+                if (outcomes.get(i) instanceof FetchOutcome.Failed failure) {
+                    failures.add(failure.reason());
+                    if (failure.reason().kind() == FetchException.Kind.CHECKSUM_MISMATCH) {
+                        health.sentBadBytes(
+                                items.get(i).sender(peer), items.get(i).entry().path());
+                    }
+                }
+            }
+            judge(peer, run.hasResponded(), failures);
             return outcomes;
         }
     }
 
+    /** Fetches from all peers of {@code stripes}. If none of them is left, {@code peer} alone gets the rest of the file. */
+    private void fetchStriped(NodeId peer, FileReception file, Routes.Stripes stripes, Waiting waiting)
+            throws FetchException, InterruptedException {
+        boolean isWide = hasWideWindow.compareAndSet(false, true);
+        long windowBytes = (isWide ? 4L : 2L) * RangePlan.MAX_REQUEST_BYTES;
+        try (StripedRun run = new StripedRun(
+                transport, sessions, config, incoming, waiting, file, stripes, windowBytes, this::leftOut)) {
+            run.run();
+        } finally {
+            if (isWide) {
+                hasWideWindow.set(false);
+            }
+        }
+        if (!file.isOver()) {
+            stripes.sends(peer);
+        }
+    }
+
+    private void leftOut(NodeId peer, FetchException reason) {
+        LOG.debug("{}: the other peers send the ranges of {}: {}", name, peer, reason.getMessage());
+        judge(peer, false, List.of(reason));
+    }
+
+    @FunctionalInterface
+    private interface Exchange {
+        void run() throws FetchException, InterruptedException;
+    }
+
     /** Runs the exchange and returns the failure for all files that have no outcome afterwards. */
-    private FetchException end(NodeId peer, FetchRun run) throws InterruptedException {
+    private FetchException end(NodeId peer, Exchange run) throws InterruptedException {
         try {
             run.run();
             return new FetchException(FetchException.Kind.UNREACHABLE, peer + " ended its answer too early");
@@ -103,25 +152,19 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
     }
 
-    /** Updates the health of the peer from these outcomes. Failures of this node's disk and cancellations say nothing about the peer. */
-    private void judge(NodeId peer, boolean responded, List<FetchItem> items, List<FetchOutcome> outcomes) {
+    /** Updates the health of the peer from its failures. Failures of this node's disk and cancellations say nothing about the peer. */
+    private void judge(NodeId peer, boolean responded, List<FetchException> failures) {
         FetchException failedAuthentication = null;
         FetchException failed = null;
         boolean busy = false;
-        for (int i = 0; i < items.size(); i++) {
-            if (outcomes.get(i) instanceof FetchOutcome.Failed failure) {
-                FetchException reason = failure.reason();
-                if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
-                    failedAuthentication = reason;
-                } else if (reason.kind() == FetchException.Kind.UNREACHABLE
-                        || reason.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
-                    failed = reason;
-                }
-                busy |= reason.kind() == FetchException.Kind.BUSY;
-                if (reason.kind() == FetchException.Kind.CHECKSUM_MISMATCH) {
-                    health.sentBadBytes(peer, items.get(i).entry().path());
-                }
+        for (FetchException reason : failures) {
+            if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
+                failedAuthentication = reason;
+            } else if (reason.kind() == FetchException.Kind.UNREACHABLE
+                    || reason.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
+                failed = reason;
             }
+            busy |= reason.kind() == FetchException.Kind.BUSY;
         }
         if (failedAuthentication != null) {
             health.failedAuthentication(peer);

@@ -1,10 +1,12 @@
 package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixHasher;
 import io.filereplication.disk.PartialFile;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One file to fetch.
@@ -16,8 +18,20 @@ import java.util.function.BooleanSupplier;
  *     mismatch or a failure of this node's disk
  * @param cancelled polled at every frame and every 100 ms. When it returns true, the fetch ends with
  *     {@link FetchException.Kind#CANCELLED}
+ * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
+ *     outcome, except for a checksum mismatch, which is the fault of {@link Routes.Stripes#sender}
  */
-public record FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
+public record FetchItem(
+        FileEntry entry,
+        PartialFile destination,
+        PrefixHasher hasher,
+        BooleanSupplier cancelled,
+        Routes.@Nullable Stripes stripes) {
+    /** Creates an item that comes from one peer. */
+    public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
+        this(entry, destination, hasher, cancelled, null);
+    }
+
     public FetchItem {
         Objects.requireNonNull(entry, "entry");
         Objects.requireNonNull(cancelled, "cancelled");
@@ -25,6 +39,16 @@ public record FetchItem(FileEntry entry, PartialFile destination, PrefixHasher h
             throw new IllegalArgumentException("The hasher of " + entry.version() + " has taken " + hasher.position()
                     + " bytes but " + destination.length() + " are here");
         }
+    }
+
+    /** Returns a copy with these stripes. */
+    public FetchItem with(Routes.@Nullable Stripes others) {
+        return new FetchItem(entry, destination, hasher, cancelled, others);
+    }
+
+    /** The peer that sent the latest chunk in a fetch from {@code peer}. */
+    public NodeId sender(NodeId peer) {
+        return stripes == null ? peer : stripes.sender();
     }
 
     /** The offset, in bytes, at which the fetch resumes. */

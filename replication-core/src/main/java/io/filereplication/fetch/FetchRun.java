@@ -174,7 +174,7 @@ final class FetchRun implements AutoCloseable {
             progress();
             FileReception file = head.step().files().get(frame.item());
             file.pollCancelled();
-            file.frame(frame);
+            file.frame(peer, frame);
             waiting.forBandwidth(incoming, peer, frame.length());
         }
     }

@@ -81,7 +81,7 @@ final class FileReception {
         if (isOver()) {
             return;
         }
-        if (!item.hasher().digestSoFar().equals(prefix)) {
+        if (!continues(prefix)) {
             // Before this fetch has received a byte, the partial file may be wrong. Later, the peer contradicts itself.
             failed(
                     acknowledged || position() == 0
@@ -96,15 +96,20 @@ final class FileReception {
         acknowledged = true;
     }
 
+    /** Returns true if {@code prefix} is the digest of the bytes that are here. */
+    boolean continues(@Nullable Sha256 prefix) {
+        return item.hasher().digestSoFar().equals(prefix);
+    }
+
     /** Handles the bytes of an authentic frame. The frame must begin where the last one ended. */
-    void frame(ResponseMessage.Frame frame) {
+    void frame(NodeId sender, ResponseMessage.Frame frame) {
         if (isOver()) {
             return;
         }
         if (frame.offset() != position()) {
             failed(new FetchException(
                     FetchException.Kind.UNREACHABLE,
-                    peer + " sent " + entry().version() + " from offset " + frame.offset() + " instead of "
+                    sender + " sent " + entry().version() + " from offset " + frame.offset() + " instead of "
                             + position()));
             return;
         }
@@ -112,12 +117,12 @@ final class FileReception {
             item.hasher().update(part.duplicate());
         }
         if (!item.hasher().digestSoFar().equals(frame.prefixAtEnd())) {
-            failed(mismatch());
+            failed(mismatch(sender));
             return;
         }
         boolean last = position() == entry().sizeBytes();
         if (last && !frame.prefixAtEnd().equals(entry().sha256())) {
-            failed(mismatch());
+            failed(mismatch(sender));
             return;
         }
         try {
@@ -131,10 +136,10 @@ final class FileReception {
         }
     }
 
-    private FetchException mismatch() {
+    private FetchException mismatch(NodeId sender) {
         return new FetchException(
                 FetchException.Kind.CHECKSUM_MISMATCH,
-                peer + " sent bytes of " + entry().version() + " that do not match the checksum");
+                sender + " sent bytes of " + entry().version() + " that do not match the checksum");
     }
 
     private void finishWithoutThePeer() {

@@ -9,13 +9,15 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The policy that decides from which member this node gets the bytes of a large file, so that the links of all members work.
+ * The policy that decides from which member this node gets the bytes of a file, so that the links of all members work.
  *
  * <p>A new file flows along a <em>chain</em>, and each member relays it while it arrives. The chain begins at the origin. The voters follow,
  * and then the listeners, each in the circular order of their ids. All members derive the same chain, and a member waits only for members
@@ -30,6 +32,9 @@ import org.jspecify.annotations.Nullable;
  * <p>A relay that fails is passed over at once. A slow relay looks like a slow network, so a member finds it by a <em>race</em>: if a member
  * further up the chain is ahead, and sends four chunks before the relay has sent two, the relay is passed over. Each member begins with the
  * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays.
+ *
+ * <p>A member that catches up needs no chain, because the others have its files. Each of its workers begins with the least busy member
+ * ({@link #borrow}), and a large file comes from all members at once ({@link Stripes}).
  *
  * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}.
  */
@@ -64,6 +69,7 @@ public final class Routes {
     private final PeerHealth health;
     private final Ticker ticker;
     private final Map<NodeId, Link> links = new HashMap<>();
+    private long loans;
 
     /** Creates the routes of the node {@code self}. */
     public Routes(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
@@ -77,6 +83,11 @@ public final class Routes {
     private static final class Link {
         /** The bytes of large files that the peer has sent. */
         long bytes;
+
+        /** The number of workers that catch up from the peer. */
+        int workers;
+        /** The value of {@link Routes#loans} when a worker last chose the peer. */
+        long lastLoan;
 
         long slowUntil;
         /** How long the peer was last passed over; 0 if never. */
@@ -168,7 +179,161 @@ public final class Routes {
         link.rivals = 0;
     }
 
-    // One transfer.
+    // Catching up.
+
+    /** The candidates that have not failed recently, in their order. */
+    public List<NodeId> well(List<NodeId> candidates, FileEntry entry) {
+        return candidates.stream().filter(peer -> isWell(peer, entry)).toList();
+    }
+
+    /**
+     * Chooses the candidate from which the fewest workers catch up, or null if none is well. A slow peer keeps its worker longer, so faster
+     * peers send more files. Call {@link #giveBack} afterwards.
+     */
+    public synchronized @Nullable NodeId borrow(List<NodeId> candidates, FileEntry entry) {
+        NodeId best = well(candidates, entry).stream()
+                .min(Comparator.comparingInt((NodeId peer) -> link(peer).workers)
+                        .thenComparingLong(peer -> link(peer).lastLoan))
+                .orElse(null);
+        if (best != null) {
+            link(best).workers++;
+            link(best).lastLoan = ++loans;
+        }
+        return best;
+    }
+
+    public synchronized void giveBack(NodeId peer) {
+        link(peer).workers = Math.max(0, link(peer).workers - 1);
+    }
+
+    /**
+     * Divides one file among peers that have all of it. Each range goes to the peer that would deliver it first, so each peer's share follows
+     * its speed, and a very slow peer gets none. Used by one thread.
+     */
+    public static final class Stripes {
+        private static final int MAX_PEERS = 16;
+        /** A smaller rest of a file is one request. */
+        private static final long MIN_BYTES = RangePlan.MAX_REQUEST_BYTES;
+        /** A range is taken back when an idle peer could have sent it this many times, but not before {@link #MIN_OVERDUE}. */
+        private static final int OVERDUE_FACTOR = 4;
+
+        private static final long MIN_OVERDUE = SECOND / 2;
+        /** With each range that an idle peer does not get, it is assumed to be a little faster. So it is tried again some time. */
+        private static final double FORGIVENESS = 0.995;
+
+        private static final class Share {
+            /** 0 until the first range has arrived. */
+            double nanosPerByte;
+
+            long owedBytes;
+            /** When the peer could begin with its oldest range. */
+            long sinceNanos;
+        }
+
+        private final Map<NodeId, Share> shares = new LinkedHashMap<>();
+        /** When each peer that is left out gets another try, and its last pause. */
+        private final Map<NodeId, Long> returns = new LinkedHashMap<>();
+
+        private final Map<NodeId, Long> pauses = new HashMap<>();
+        private NodeId sender;
+
+        private Stripes(NodeId first, List<NodeId> others) {
+            sender = first;
+            shares.put(first, new Share());
+            others.stream().limit(MAX_PEERS - 1).forEach(peer -> shares.putIfAbsent(peer, new Share()));
+        }
+
+        /** Returns the stripes for a fetch of {@code missingBytes} from {@code first}, or null if other peers would not help. */
+        public static @Nullable Stripes of(NodeId first, List<NodeId> others, long missingBytes) {
+            boolean hasOthers = others.stream().anyMatch(peer -> !peer.equals(first));
+            return hasOthers && missingBytes > MIN_BYTES ? new Stripes(first, others) : null;
+        }
+
+        /** The peer that sent the latest chunk, good or bad. */
+        public NodeId sender() {
+            return sender;
+        }
+
+        void sends(NodeId peer) {
+            sender = peer;
+        }
+
+        /** The size of a range: if possible, each peer has two in the window, so that its link never idles. */
+        long rangeBytes(long windowBytes) {
+            long chunks = windowBytes / CHUNK / (2L * Math.max(1, shares.size()));
+            return Math.min(RangePlan.MAX_REQUEST_BYTES, Math.max(1, chunks) * CHUNK);
+        }
+
+        /** Returns the peer for the next range; null if none is left. */
+        @Nullable
+        NodeId assign(long bytes, long now) {
+            for (NodeId peer : List.copyOf(returns.keySet())) {
+                if (!shares.isEmpty() && now - returns.getOrDefault(peer, now) >= 0) {
+                    returns.remove(peer);
+                    shares.put(peer, new Share());
+                }
+            }
+            double unknown = shares.values().stream()
+                    .mapToDouble(share -> share.nanosPerByte)
+                    .filter(measured -> measured > 0)
+                    .min()
+                    .orElse(1);
+            Map.Entry<NodeId, Share> best = null;
+            double earliest = Double.MAX_VALUE;
+            for (Map.Entry<NodeId, Share> each : shares.entrySet()) {
+                Share share = each.getValue();
+                double nanos = (share.owedBytes + bytes) * (share.nanosPerByte > 0 ? share.nanosPerByte : unknown);
+                if (nanos < earliest) {
+                    earliest = nanos;
+                    best = each;
+                }
+                share.nanosPerByte *= share.owedBytes == 0 ? FORGIVENESS : 1;
+            }
+            if (best == null) {
+                return null;
+            }
+            Share chosen = best.getValue();
+            chosen.sinceNanos = chosen.owedBytes == 0 ? now : chosen.sinceNanos;
+            chosen.owedBytes += bytes;
+            return best.getKey();
+        }
+
+        /** Records that a complete range has arrived from {@code peer}. */
+        void arrived(NodeId peer, long bytes, long now) {
+            Share share = Objects.requireNonNull(shares.get(peer));
+            double measured = (double) Math.max(1, now - share.sinceNanos) / bytes;
+            // A mean over several ranges, because two ranges of one peer share its link and often end together.
+            share.nanosPerByte = share.nanosPerByte == 0 ? measured : (3 * share.nanosPerByte + measured) / 4;
+            share.owedBytes -= bytes;
+            share.sinceNanos = now;
+        }
+
+        /** Returns true if the file waits so long for a range of {@code peer} that others should send all its ranges. */
+        boolean takeBack(NodeId peer, long bytes, long now) {
+            Share late = Objects.requireNonNull(shares.get(peer));
+            long waited = now - late.sinceNanos;
+            boolean isOverdue = waited >= MIN_OVERDUE
+                    && shares.values().stream()
+                            .anyMatch(other -> other.owedBytes == 0
+                                    && other.nanosPerByte > 0
+                                    && waited >= OVERDUE_FACTOR * other.nanosPerByte * bytes);
+            if (isOverdue) {
+                late.nanosPerByte = Math.max(late.nanosPerByte, (double) OVERDUE_FACTOR * waited / bytes);
+                late.owedBytes = 0;
+            }
+            return isOverdue;
+        }
+
+        /** {@code isPassing} means that the peer may be able to send soon. It then gets another try, after a growing pause. */
+        void leaveOut(NodeId peer, boolean isPassing, long now) {
+            shares.remove(peer);
+            if (isPassing) {
+                returns.put(peer, now + pauses.merge(peer, SECOND / 4, (last, first) -> Math.min(2 * last, MEMORY)));
+            }
+        }
+    }
+
+    // One transfer along the chain.
 
     /**
      * Begins a leg of the transfer of {@code entry}.

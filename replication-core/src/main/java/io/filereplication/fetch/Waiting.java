@@ -15,18 +15,43 @@ final class Waiting {
     private static final Duration SLICE = Duration.ofMillis(100);
 
     private final Scheduler scheduler;
-    private final BooleanSupplier cancelled;
+    private final Check check;
+
+    @FunctionalInterface
+    private interface Check {
+        void run() throws FetchException;
+    }
 
     /** Waits end with {@link FetchException.Kind#CANCELLED} once {@code cancelled} returns true. */
     Waiting(Scheduler scheduler, BooleanSupplier cancelled) {
         this.scheduler = scheduler;
-        this.cancelled = cancelled;
+        this.check = () -> {
+            if (cancelled.getAsBoolean()) {
+                throw new FetchException(FetchException.Kind.CANCELLED, "The fetch was cancelled");
+            }
+        };
+    }
+
+    private Waiting(Check check, Scheduler scheduler) {
+        this.scheduler = scheduler;
+        this.check = check;
+    }
+
+    /** Returns a waiting that also ends after {@code limit}, because {@code peer} is silent. */
+    Waiting atMost(NodeId peer, Duration limit) {
+        long begun = nanoTime();
+        return new Waiting(
+                () -> {
+                    check();
+                    if (nanoTime() - begun >= limit.toNanos()) {
+                        throw new SilentPeerException(peer + " was silent for " + limit);
+                    }
+                },
+                scheduler);
     }
 
     void check() throws FetchException {
-        if (cancelled.getAsBoolean()) {
-            throw new FetchException(FetchException.Kind.CANCELLED, "The fetch was cancelled");
-        }
+        check.run();
     }
 
     long nanoTime() {

@@ -5,11 +5,14 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
@@ -36,6 +39,7 @@ final class Counters {
     private final NodeLog log;
     private final Map<PullNumber, LongAdder> totals = new EnumMap<>(PullNumber.class);
     private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
+    private final Map<Pull, Transfer> transfers = new ConcurrentHashMap<>();
     private final AtomicBoolean haveTimingsFailed = new AtomicBoolean();
 
     Counters(PullerConfig config, Scheduler scheduler, NodeLog log) {
@@ -72,6 +76,27 @@ final class Counters {
     void bytesFrom(NodeId peer, long bytes) {
         add(PullNumber.PULLED_BYTES, bytes);
         of(peer).bytes.add(bytes);
+    }
+
+    /** Records that {@code pull} has appended a chunk of {@code peer} to a large file, which now has {@code receivedBytes}. */
+    void transferring(Pull pull, NodeId peer, long receivedBytes) {
+        transfers.compute(pull, (same, before) -> {
+            Set<NodeId> sources = new TreeSet<>(before == null ? List.of() : before.sources());
+            sources.add(peer);
+            return new Transfer(pull.path(), pull.entry.sizeBytes(), receivedBytes, List.copyOf(sources));
+        });
+    }
+
+    void transferEnded(Pull pull) {
+        transfers.remove(pull);
+    }
+
+    /** Up to {@code limit} running transfers, by path. */
+    List<Transfer> transfers(int limit) {
+        return transfers.values().stream()
+                .sorted(Comparator.comparing(Transfer::path))
+                .limit(limit)
+                .toList();
     }
 
     void fileFrom(NodeId peer) {

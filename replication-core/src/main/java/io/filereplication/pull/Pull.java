@@ -141,6 +141,11 @@ final class Pull {
         return entry.path();
     }
 
+    /** Returns true if the other members should have the file already, because it was not registered just now. */
+    boolean isCatchingUp() {
+        return occasion != Occasion.REGISTERED;
+    }
+
     State state() {
         return state;
     }

@@ -89,6 +89,9 @@ final class PullAttempt {
     private int peerIndex;
     private @Nullable ResumableFile file;
     private @Nullable Arrival arrival;
+    /** The peers that share the current fetch; null if it has one peer. */
+    private Routes.@Nullable Stripes stripes;
+
     private @Nullable PrefixDigests digests;
     private @Nullable Verdict verdict;
     private String reason = "not begun";
@@ -99,10 +102,9 @@ final class PullAttempt {
         this.pull = pull;
         this.entry = pull.entry;
         PullerPeers.Chain chain = context.chain();
-        this.relaying =
-                chain != null && pull.occasion == Pull.Occasion.REGISTERED && Routes.isRelayed(entry.sizeBytes())
-                        ? new Relaying(chain, context.scheduler(), context.threads(), entry, candidates)
-                        : null;
+        this.relaying = chain != null && !pull.isCatchingUp() && Routes.isRelayed(entry.sizeBytes())
+                ? new Relaying(chain, context.scheduler(), context.threads(), entry, candidates)
+                : null;
         this.peers = badBytesLast(pull, relaying == null ? candidates : relaying.peers());
     }
 
@@ -237,6 +239,8 @@ final class PullAttempt {
                 items.add(attempt.item(peer, review == null ? null : review.leg));
             }
             outcomes = context.fetcher().fetch(peer, items);
+        } finally {
+            context.counters().transferEnded(attempts.get(0).pull);
         }
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
         context.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
@@ -247,7 +251,9 @@ final class PullAttempt {
 
     private FetchItem item(NodeId peer, Routes.@Nullable Leg leg) {
         if (leg == null) {
-            return file().item(bytes -> context.counters().bytesFrom(peer, bytes), () -> pull.cancelled);
+            stripes = stripes(peer);
+            return file().item(bytes -> count(sender(peer), bytes), () -> pull.cancelled)
+                    .with(stripes);
         }
         return file().item(
                         bytes -> {
@@ -255,9 +261,33 @@ final class PullAttempt {
                                 file().announceTo(arrival);
                             }
                             leg.received(bytes);
-                            context.counters().bytesFrom(peer, bytes);
+                            count(peer, bytes);
                         },
                         () -> pull.cancelled || leg.hasBetterSource());
+    }
+
+    private void count(NodeId sender, long bytes) {
+        context.counters().bytesFrom(sender, bytes);
+        if (!PullQueue.isSmall(entry)) {
+            context.counters().transferring(pull, sender, file().partial().length());
+        }
+    }
+
+    /** After a failure, one peer at a time sends the file, so that a second failure has one cause. */
+    private Routes.@Nullable Stripes stripes(NodeId peer) {
+        PullerPeers.Chain chain = context.chain();
+        if (chain == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
+            return null;
+        }
+        List<NodeId> others = new ArrayList<>(chain.routes().well(peers, entry));
+        others.removeAll(pull.sentBadBytes);
+        return Routes.Stripes.of(
+                peer, others, entry.sizeBytes() - file().partial().length());
+    }
+
+    /** The peer that sent the latest chunk in a fetch from {@code peer}. */
+    private NodeId sender(NodeId peer) {
+        return stripes == null ? peer : stripes.sender();
     }
 
     private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
@@ -278,14 +308,14 @@ final class PullAttempt {
             }
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.STOPPED, "cancelled during the fetch");
-                case CHECKSUM_MISMATCH -> mismatch(peer, String.valueOf(why.getMessage()));
+                case CHECKSUM_MISMATCH -> mismatch(sender(peer), String.valueOf(why.getMessage()));
                 default -> peerFailed(peer, why.kind());
             }
         } else if (file().isComplete()) {
-            context.counters().fileFrom(peer);
+            context.counters().fileFrom(sender(peer));
             endComplete(file().digests());
         } else {
-            mismatch(peer, "the checksum of the whole file is wrong");
+            mismatch(sender(peer), "the checksum of the whole file is wrong");
         }
     }
 
@@ -293,6 +323,7 @@ final class PullAttempt {
     private boolean staysInChain(Relaying chain, NodeId peer, FetchOutcome.Failed failure) throws InterruptedException {
         FetchException.Kind kind = failure.reason().kind();
         if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
+            context.counters().add(PullNumber.REROUTED);
             peers = badBytesLast(pull, chain.reroute());
             peerIndex = 0;
             return true;
@@ -322,7 +353,7 @@ final class PullAttempt {
     private void mismatch(NodeId peer, String why) throws InterruptedException {
         context.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
         context.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
-        if (relaying != null && relaying.isRelay(peer)) {
+        if (stripes != null || (relaying != null && relaying.isRelay(peer))) {
             // The next peer compares its prefix digest with the earlier chunks before it continues them.
             closePartial();
         } else {

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -102,11 +103,17 @@ final class PullWorker {
         if (pulls.isEmpty()) {
             return;
         }
+        PullerPeers.Chain chain = peers.chain();
+        NodeId borrowed = null;
         try {
             wake(); // there may be more than this worker has taken
             wakeups.resumeScan();
             long changesBefore = memberChanges.get();
-            Deque<PullAttempt> attempts = attemptsAtOnePeer(pulls);
+            List<NodeId> ofFirst = candidates(pulls.get(0).entry);
+            if (chain != null && pulls.get(0).isCatchingUp()) {
+                borrowed = chain.routes().borrow(ofFirst, pulls.get(0).entry);
+            }
+            Deque<PullAttempt> attempts = attemptsAtOnePeer(pulls, ofFirst, borrowed);
             boolean hasNoPeer = attempts.getFirst().peer() == null;
             fetch(attempts);
             if (hasNoPeer && memberChanges.get() != changesBefore) {
@@ -115,17 +122,24 @@ final class PullWorker {
                 checkMembersSoon();
             }
         } finally {
+            if (chain != null && borrowed != null) {
+                chain.routes().giveBack(borrowed);
+            }
             queue.workerDone(pulls);
             wake();
         }
     }
 
     /** Pulls that start at another peer than the first pull go back to the queue, so that they do not wait for a slow peer. */
-    private Deque<PullAttempt> attemptsAtOnePeer(List<Pull> pulls) {
+    private Deque<PullAttempt> attemptsAtOnePeer(List<Pull> pulls, List<NodeId> ofFirst, @Nullable NodeId borrowed) {
         Deque<PullAttempt> attempts = new ArrayDeque<>(pulls.size());
         List<Pull> others = new ArrayList<>();
         for (Pull pull : pulls) {
-            PullAttempt attempt = new PullAttempt(attemptContext, pull, candidates(pull.entry));
+            List<NodeId> candidates = attempts.isEmpty() ? ofFirst : candidates(pull.entry);
+            if (borrowed != null && pull.isCatchingUp()) {
+                candidates = beginningWith(borrowed, candidates);
+            }
+            PullAttempt attempt = new PullAttempt(attemptContext, pull, candidates);
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.getFirst().peer())) {
                 attempts.add(attempt);
@@ -139,6 +153,14 @@ final class PullWorker {
             queue.putBack(others, "starts at another peer");
         }
         return attempts;
+    }
+
+    private static List<NodeId> beginningWith(NodeId first, List<NodeId> candidates) {
+        List<NodeId> ordered = new ArrayList<>(candidates);
+        if (ordered.remove(first)) {
+            ordered.add(0, first);
+        }
+        return ordered;
     }
 
     private List<NodeId> candidates(FileEntry entry) {

@@ -475,6 +475,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList();
     }
 
+    /** Up to {@code limit} large files that this node is receiving, by path. */
+    public List<Transfer> transfers(int limit) {
+        return counters.transfers(limit);
+    }
+
     /** Up to {@code limit} missing files whose last attempt failed, oldest first. */
     public List<PullFailure> failures(int limit) {
         long now = scheduler.nanoTime();

@@ -14,14 +14,14 @@ import org.jspecify.annotations.Nullable;
  * @param fetcher exchanges bytes with one peer, and reports the peer's health to the resolver
  * @param resolver the peers to fetch from, best first
  * @param membership the members. A file is unavailable if none of them has it
- * @param chain chooses relays for large files, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
+ * @param chain chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
  */
 public record PullerPeers(
         Fetcher fetcher,
         PeerResolver resolver,
         Membership membership,
         @Nullable Chain chain) {
-    /** The policy for large files, and the means to probe peers for it. */
+    /** The policy, and the means to probe peers for it. */
     public record Chain(Routes routes, PeerProbe probes) {}
 
     /** Creates peers that are tried in the order of {@code resolver} alone. */

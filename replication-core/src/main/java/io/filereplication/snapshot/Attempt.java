@@ -5,11 +5,13 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
+import io.filereplication.disk.PartialFile;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.ResumableFile;
+import io.filereplication.fetch.Routes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
 import java.util.ArrayDeque;
@@ -27,7 +29,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, and small ones share
+ * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, with all members that offer the snapshot, and small ones share
  * one. If a member fails, the next one sends the rest. The attempt ends when each file is here or was rejected by all members.
  *
  * <p>Thread-safe.
@@ -267,13 +269,19 @@ final class Attempt {
                 }
             }
             finish(open);
+            boolean isFirst = true;
             while (!open.isEmpty() && !isStopped()) {
                 NodeId peer = take(tried);
                 if (peer == null) {
                     return false;
                 }
                 try {
-                    exchange(peer, open);
+                    Routes.Stripes stripes = isFirst ? stripes(peer, open) : null;
+                    isFirst = false;
+                    exchange(peer, open, stripes);
+                    if (stripes != null && !stripes.sender().equals(peer)) {
+                        tried.remove(peer); // any failure was another member's
+                    }
                 } finally {
                     release(peer);
                 }
@@ -330,10 +338,27 @@ final class Attempt {
         exchanges.computeIfPresent(peer, (same, count) -> count == 1 ? null : count - 1);
     }
 
-    private void exchange(NodeId peer, List<ResumableFile> open) throws StorageException, InterruptedException {
+    /** The members that share one large file with {@code peer}; null if it sends alone. */
+    private Routes.@Nullable Stripes stripes(NodeId peer, List<ResumableFile> open) {
+        if (open.size() > 1) {
+            return null;
+        }
+        Map<NodeId, List<SnapshotOffer>> offers = members.offers();
+        PartialFile partial = open.get(0).partial();
+        synchronized (this) {
+            List<NodeId> others = offers.keySet().stream()
+                    .filter(other ->
+                            offers.getOrDefault(other, List.of()).contains(offer) && !reasons.containsKey(other))
+                    .toList();
+            return Routes.Stripes.of(peer, others, partial.entry().sizeBytes() - partial.length());
+        }
+    }
+
+    private void exchange(NodeId peer, List<ResumableFile> open, Routes.@Nullable Stripes stripes)
+            throws StorageException, InterruptedException {
         List<FetchItem> wanted = new ArrayList<>();
         for (ResumableFile arriving : open) {
-            wanted.add(arriving.item(this::countReceived, this::isStopped));
+            wanted.add(arriving.item(this::countReceived, this::isStopped).with(stripes));
         }
         List<FetchOutcome> outcomes = fetcher.fetch(peer, wanted);
         for (int i = 0; i < outcomes.size(); i++) {
@@ -341,7 +366,7 @@ final class Attempt {
                 throw notStored.reason();
             }
             if (outcomes.get(i) instanceof FetchOutcome.Failed failed) {
-                failed(peer, open.get(i), failed.reason());
+                failed(wanted.get(i).sender(peer), open.get(i), failed.reason());
             }
         }
     }

@@ -157,6 +157,18 @@ final class RoutesTest {
         assertThat(leg.hasBetterSource()).isTrue();
     }
 
+    @Test
+    void workersThatCatchUpAvoidBusyAndFailedPeers() {
+        List<NodeId> candidates = ids("n1 n2 n3 n4");
+        health.failed(id("n4"));
+        assertThat(routes.borrow(candidates, file)).isEqualTo(id("n1"));
+
+        for (NodeId next : ids("n2 n3 n2 n3")) {
+            assertThat(routes.borrow(candidates, file)).isEqualTo(next);
+            routes.giveBack(next);
+        }
+    }
+
     /** Runs the next review, in which each probe is answered. The source sends {@code bytes} during each probe that has data. */
     private List<Probe> review(Leg leg, long bytes) {
         time.advance(Routes.REVIEW_INTERVAL);

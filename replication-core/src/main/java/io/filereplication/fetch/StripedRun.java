@@ -1,0 +1,279 @@
+package io.filereplication.fetch;
+
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.time.BandwidthLimits;
+import io.filereplication.wire.ClientSession;
+import io.filereplication.wire.PacketReader;
+import io.filereplication.wire.ResponseMessage;
+import io.filereplication.wire.ResponseReader;
+import io.filereplication.wire.WantedRange;
+import io.filereplication.wire.WireException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Fetches the ranges of one large file from several peers at once, on the calling worker. Messages are authenticated when they arrive.
+ * Their chunks wait in the transport's buffers, and are verified and appended in the order of the file.
+ *
+ * <p>All requested ranges lie within a window that begins at the end of the partial file, which bounds the memory. A peer that fails in any
+ * way is left out, and others send its ranges. The run ends when the file has an outcome, or when no peer is left.
+ */
+final class StripedRun implements AutoCloseable {
+    /** While the next chunk is awaited, the other responses are polled this often, to measure their peers. */
+    private static final Duration POLL = Duration.ofMillis(10);
+
+    private final PeerTransport transport;
+    private final PeerSessions sessions;
+    private final FetchConfig config;
+    private final BandwidthLimits<NodeId> incoming;
+    private final Waiting waiting;
+    private final FileReception file;
+    private final Routes.Stripes stripes;
+    private final long windowBytes;
+    private final BiConsumer<NodeId, FetchException> onFailure;
+
+    /** The requested ranges that are not appended yet, by offset. */
+    private final NavigableMap<Long, Range> ranges = new TreeMap<>();
+
+    /** {@code onFailure} is told about each peer that is left out, except for one that only disagrees about earlier bytes. */
+    StripedRun(
+            PeerTransport transport,
+            PeerSessions sessions,
+            FetchConfig config,
+            BandwidthLimits<NodeId> incoming,
+            Waiting waiting,
+            FileReception file,
+            Routes.Stripes stripes,
+            long windowBytes,
+            BiConsumer<NodeId, FetchException> onFailure) {
+        this.transport = transport;
+        this.sessions = sessions;
+        this.config = config;
+        this.incoming = incoming;
+        this.waiting = waiting;
+        this.file = file;
+        this.stripes = stripes;
+        this.windowBytes = windowBytes;
+        this.onFailure = onFailure;
+    }
+
+    /** A request in flight, and the part of its response that has arrived. */
+    private final class Range {
+        final NodeId peer;
+        final long offset;
+        final long length;
+        final ClientSession session;
+        final ResponseReader reader;
+        final PeerTransport.Response response;
+        final long sentNanos = waiting.nanoTime();
+
+        final List<PeerTransport.Packet> packets = new ArrayList<>();
+        final Deque<ResponseMessage.Frame> frames = new ArrayDeque<>();
+        /** The peer's digest of the bytes before the range; null until the acknowledgement. */
+        @Nullable
+        Sha256 prefix;
+
+        long heardNanos = sentNanos;
+        long progressNanos = sentNanos;
+        boolean isHeard;
+        /** True after the last frame. The trailer is not awaited: it proves no more than the digests, and may queue behind other frames. */
+        boolean hasArrived;
+
+        Range(NodeId peer, long offset, long length) throws FetchException, InterruptedException {
+            this.peer = peer;
+            this.offset = offset;
+            this.length = length;
+            // The other peers idle during a handshake, so a silent peer gets less time than in a fetch of its own.
+            this.session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
+            ClientSession.Request request = session.request(List.of(WantedRange.of(file.entry(), offset, length)));
+            this.reader = request.response();
+            this.response = transport.send(peer, Lane.BULK, request.message(), config.connectTimeout());
+        }
+
+        void close() {
+            packets.forEach(PeerTransport.Packet::close);
+            response.close();
+        }
+    }
+
+    /** Throws only if the fetch is cancelled. */
+    void run() throws FetchException, InterruptedException {
+        while (!file.isOver()) {
+            waiting.check();
+            request();
+            if (ranges.isEmpty()) {
+                return;
+            }
+            Range head = ranges.firstEntry().getValue();
+            for (Range range : List.copyOf(ranges.values())) {
+                poll(range, range.equals(head) && head.frames.isEmpty() ? POLL : Duration.ZERO);
+            }
+            if (isOpen(head)) {
+                advance(head);
+            }
+        }
+    }
+
+    private boolean isOpen(Range range) {
+        return range.equals(ranges.get(range.offset));
+    }
+
+    /** Requests all ranges of the window that are not requested, the first one first. */
+    private void request() throws FetchException, InterruptedException {
+        long size = file.entry().sizeBytes();
+        long rangeBytes = stripes.rangeBytes(windowBytes);
+        long at = ranges.isEmpty() ? file.position() : Math.min(file.position(), ranges.firstKey());
+        long limit = at + windowBytes;
+        while (at < size) {
+            Range requested = ranges.get(at);
+            if (requested != null) {
+                at += requested.length;
+                continue;
+            }
+            Long next = ranges.higherKey(at);
+            long end = Math.min(at + rangeBytes, next == null ? size : next);
+            NodeId peer = end > limit && next == null ? null : stripes.assign(end - at, waiting.nanoTime());
+            if (peer == null) {
+                return;
+            }
+            try {
+                ranges.put(at, new Range(peer, at, end - at));
+            } catch (FetchException e) {
+                fail(peer, e);
+                request(); // the peer's earlier ranges are missing too
+                return;
+            }
+        }
+    }
+
+    /** Takes the packets that have arrived, and waits up to {@code timeout} for the first one. */
+    private void poll(Range range, Duration timeout) throws FetchException, InterruptedException {
+        try {
+            for (Duration wait = timeout; isOpen(range) && !range.hasArrived; wait = Duration.ZERO) {
+                PeerTransport.Packet packet = range.response.next(wait);
+                if (packet == null || !take(range, packet)) {
+                    return;
+                }
+            }
+        } catch (WireException e) {
+            sessions.failed(range.peer, range.session, range.response, e);
+            if (e.kind() == WireException.Kind.SESSION_REJECTED) {
+                leaveOut(range.peer, true); // it has restarted, which is no failure of authentication
+            } else {
+                fail(range.peer, Failures.broken(range.peer, e));
+            }
+        } catch (FetchException e) {
+            if (e instanceof SilentPeerException && !range.isHeard) {
+                sessions.doubt(range.peer, range.session);
+            }
+            fail(range.peer, e);
+        }
+    }
+
+    /** Reads the messages of a packet, and keeps the packet if it has chunks. Returns false if it had only waits. */
+    private boolean take(Range range, PeerTransport.Packet packet) throws FetchException, WireException {
+        int framesBefore = range.frames.size();
+        boolean isProgress = false;
+        try {
+            for (PacketReader messages = new PacketReader(packet.buffers()); messages.hasNext(); ) {
+                ResponseMessage message = range.reader.next(messages);
+                isProgress |= !(message instanceof ResponseMessage.Wait);
+                if (message instanceof ResponseMessage.Acknowledged acknowledged) {
+                    range.prefix = acknowledged.prefix();
+                } else if (message instanceof ResponseMessage.Frame frame) {
+                    range.frames.add(frame);
+                    range.hasArrived = frame.offset() + frame.length() == range.offset + range.length;
+                    if (range.hasArrived) {
+                        stripes.arrived(range.peer, range.length, waiting.nanoTime());
+                    }
+                } else if (message instanceof ResponseMessage.Rejected rejected) {
+                    throw Failures.rejected(range.peer, file.entry().version(), rejected.code());
+                } else if (message instanceof ResponseMessage.AllRejected rejected) {
+                    throw Failures.rejected(range.peer, "the request", rejected.code());
+                }
+            }
+        } finally {
+            if (range.frames.size() > framesBefore) {
+                range.packets.add(packet);
+            } else {
+                packet.close();
+            }
+        }
+        range.isHeard = true;
+        range.heardNanos = waiting.nanoTime();
+        range.progressNanos = isProgress ? range.heardNanos : range.progressNanos;
+        return isProgress;
+    }
+
+    /** Appends the next chunk if it has arrived. Otherwise gives up a peer that takes too long. */
+    private void advance(Range head) throws FetchException, InterruptedException {
+        ResponseMessage.Frame frame = head.frames.poll();
+        if (frame == null) {
+            checkTime(head);
+        } else if (frame.offset() == head.offset && !file.continues(head.prefix)) {
+            // This peer or an earlier one is wrong. The comparison with the manifest tells in the end.
+            leaveOut(head.peer, false);
+        } else {
+            stripes.sends(head.peer);
+            file.frame(head.peer, frame);
+            waiting.forBandwidth(incoming, head.peer, frame.length());
+            if (head.frames.isEmpty() && head.hasArrived) {
+                ranges.remove(head.offset);
+                head.close();
+            }
+        }
+    }
+
+    private void checkTime(Range head) throws FetchException {
+        long now = waiting.nanoTime();
+        Duration silence = head.isHeard ? config.silenceLimit() : config.acknowledgementTimeout();
+        if (now - head.heardNanos >= silence.toNanos()) {
+            if (!head.isHeard) {
+                sessions.doubt(head.peer, head.session);
+            }
+            fail(head.peer, new SilentPeerException(head.peer + " was silent for " + silence));
+        } else if (now - head.progressNanos >= config.progressTimeout().toNanos()) {
+            fail(
+                    head.peer,
+                    new FetchException(
+                            FetchException.Kind.UNREACHABLE,
+                            head.peer + " made no progress for " + config.progressTimeout()));
+        } else if (stripes.takeBack(head.peer, head.length, now)) {
+            withdraw(head.peer, false);
+        }
+    }
+
+    private void fail(NodeId peer, FetchException reason) throws FetchException {
+        waiting.check();
+        onFailure.accept(peer, reason);
+        leaveOut(peer, reason.kind() == FetchException.Kind.BUSY);
+    }
+
+    private void leaveOut(NodeId peer, boolean isPassing) {
+        stripes.leaveOut(peer, isPassing, waiting.nanoTime());
+        withdraw(peer, true);
+    }
+
+    private void withdraw(NodeId peer, boolean alsoArrived) {
+        for (Range range : List.copyOf(ranges.values())) {
+            if (range.peer.equals(peer) && (alsoArrived || !range.hasArrived)) {
+                ranges.remove(range.offset);
+                range.close();
+            }
+        }
+    }
+
+    @Override
+    public void close() {
+        ranges.values().forEach(Range::close);
+        ranges.clear();
+    }
+}

@@ -1,0 +1,140 @@
+package io.filereplication.fetch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
+import io.filereplication.loopback.MemoryTransport.Sent;
+import io.filereplication.loopback.SampleFiles;
+import io.filereplication.loopback.ServingNode;
+import io.filereplication.serve.ServeConfig;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Test;
+
+/** One file from three peers at once. */
+final class StripedFetchTest extends FetchFixture {
+    private final byte[] content = SampleFiles.content(1, 20 * MIB + 5);
+    private final FileEntry entry = peer.hold("large", 1, content);
+    private final ServingNode second = another("n3");
+    private final ServingNode third = another("n4");
+    private NodeId answering = PEER;
+
+    @Test
+    void everyPeerSendsAPartAndNoByteComesTwice() throws Exception {
+        assertWhole(striped(0));
+
+        assertThat(List.of(sentBy(peer), sentBy(second), sentBy(third))).allMatch(bytes -> bytes >= 2 * MIB);
+        assertThat(sentBy(peer) + sentBy(second) + sentBy(third)).isEqualTo(content.length);
+    }
+
+    @Test
+    void noMoreThanTheWindowIsRequestedAhead() throws Exception {
+        FetchItem item = striped(0);
+        List<Long> ahead = new ArrayList<>();
+        network.onAnswer(packets -> {
+            ahead.add(sentBy(peer) + sentBy(second) + sentBy(third) - item.offset());
+            return packets;
+        });
+
+        assertWhole(item);
+        assertThat(ahead).allMatch(bytes -> bytes <= 16 * MIB);
+    }
+
+    @Test
+    void othersSendTheRangesOfPeersThatAreDeadOrLackTheFile() throws Exception {
+        network.disconnect(PEER);
+        second.files.doubt(entry);
+
+        assertWhole(striped(3 * MIB));
+        assertThat(sentBy(third)).isEqualTo(content.length - 3 * MIB);
+        assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);
+    }
+
+    @Test
+    void othersSendTheRangesOfAPeerThatStalls() throws Exception {
+        changeFramesOf(
+                second, frame -> new Sent(frame.bytes(), Duration.ofHours(1).toNanos()));
+        long begun = scheduler.nanoTime();
+
+        assertWhole(striped(0));
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun)).isLessThan(Duration.ofSeconds(1));
+    }
+
+    @Test
+    void badBytesAreBlamedOnTheirSender() throws Exception {
+        changeFramesOf(second, frame -> {
+            frame.bytes()[frame.bytes().length - 1] ^= 1;
+            return frame;
+        });
+        FetchItem item = striped(0);
+
+        assertFailed(fetch(item), FetchException.Kind.CHECKSUM_MISMATCH, 2 * MIB);
+        assertThat(item.sender(PEER)).isEqualTo(second.id);
+        assertThat(health.hasBadCopy(second.id, entry.path())).isTrue();
+        assertThat(health.hasBadCopy(PEER, entry.path())).isFalse();
+    }
+
+    @Test
+    void aWrongPartialFileIsBlamedOnNobody() throws Exception {
+        FetchItem item = item(entry, SampleFiles.content(2, content.length), 2 * MIB)
+                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+
+        assertFailed(fetch(item), FetchException.Kind.BAD_OFFSET, 0);
+        assertThat(List.of(PEER, second.id, third.id)).noneMatch(id -> health.hasBadCopy(id, entry.path()));
+    }
+
+    @Test
+    void aPeerThatIsTwiceAsFastGetsTwiceAsMuch() {
+        Routes.Stripes stripes = Objects.requireNonNull(Routes.Stripes.of(PEER, List.of(second.id), 100 * MIB));
+        assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0))).containsExactly(PEER, second.id);
+        stripes.arrived(PEER, MIB, 200_000_000);
+        stripes.arrived(second.id, MIB, 100_000_000);
+
+        Map<NodeId, Integer> ranges = new HashMap<>();
+        for (int i = 0; i < 12; i++) {
+            ranges.merge(stripes.assign(MIB, 200_000_000), 1, Integer::sum);
+        }
+        assertThat(ranges).isEqualTo(Map.of(PEER, 4, second.id, 8));
+    }
+
+    private void changeFramesOf(ServingNode node, UnaryOperator<Sent> change) {
+        network.connect(PEER, (request, out) -> {
+            answering = PEER;
+            peer.server().serve(request, out);
+        });
+        network.onAnswer(packets -> packets.stream()
+                .map(packet -> answering.equals(node.id) && packet.bytes().length > MIB ? change.apply(packet) : packet)
+                .toList());
+    }
+
+    private FetchItem striped(int here) {
+        return item(entry, content, here).with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+    }
+
+    private void assertWhole(FetchItem item) throws InterruptedException {
+        assertThat(fetch(item)).isInstanceOf(FetchOutcome.Received.class);
+        assertThat(partialBytes(item)).isEqualTo(content);
+    }
+
+    private ServingNode another(String name) {
+        NodeId id = NodeId.of(name);
+        ServingNode node = new ServingNode(id, Set.of(ME, id), ServeConfig.defaults(), scheduler);
+        node.hold("large", 1, content);
+        network.connect(id, (request, out) -> {
+            answering = id;
+            node.server().serve(request, out);
+        });
+        return node;
+    }
+
+    private static long sentBy(ServingNode node) {
+        return node.server().stats().bytes();
+    }
+}
