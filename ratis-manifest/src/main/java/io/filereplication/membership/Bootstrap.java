@@ -22,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not thread-safe.
  */
 final class Bootstrap {
+    /** The standing of a listener until it has caught up for the first time. */
+    static final Standing NEW_LISTENER = new Standing(Kind.RECOVERING, "");
+
     private final NodeId self;
     private final Set<NodeId> others;
     private final boolean isListed;
@@ -93,7 +96,7 @@ final class Bootstrap {
      * configurations of that time, Ratis makes it a follower again, so it must abstain until it has caught up.
      */
     Standing afterFirstEntry() {
-        return isListener ? new Standing(Kind.RECOVERING, "") : Standing.VOTING;
+        return isListener ? NEW_LISTENER : Standing.VOTING;
     }
 
     /** No member that responds has a history. */

@@ -289,6 +289,13 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (enrollment != null && !enrollment.isListedAsListener() && log.isEmpty() && !found.is(Kind.LOST)) {
             bootstrap = new Bootstrap(
                     self, enrollment.listed(), enrollment.joins(), enrollment.isListener(), witness.formerHistory());
+        } else if (enrollment != null
+                && enrollment.isListener()
+                && found.is(Kind.VOTING)
+                && witness.formerIndex() < 0) {
+            // The record begins when the listener has caught up, so a restart during its first replay keeps it from
+            // voting.
+            standing = Bootstrap.NEW_LISTENER;
         } else {
             standing = found;
         }

@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.Standing;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
@@ -154,7 +156,17 @@ class ListenerNodeTest {
         }
 
         // On a new disk, the node replays the configurations in which it was a voter.
-        awaitRole(start(settings(listener(n2), "new-disk").setJoining(true)), NodeStatus.Role.LISTENER);
-        awaitFile("new-disk", "new");
+        try (FileReplicationNode wiped =
+                start(settings(listener(n2), "new-disk").setJoining(true))) {
+            awaitRole(wiped, NodeStatus.Role.LISTENER);
+            awaitFile("new-disk", "new");
+        }
+
+        // A restart during that replay finds a log without a record.
+        leader.close();
+        Files.deleteIfExists(directory.resolve("new-disk/files/.filereplication/log-position"));
+        Participation restarted =
+                start(settings(listener(n2), "new-disk")).group().parts().raft().participation();
+        await().atMost(LIMIT).until(() -> restarted.standing().is(Standing.Kind.RECOVERING));
     }
 }
