@@ -11,6 +11,7 @@ import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.PullAttempt.Verdict;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -43,6 +44,8 @@ final class EarlyFetch {
 
     private static final int MAX_WITHOUT_SPACE = 1_024;
     private static final int MAX_WAITING = 1_024;
+    /** A requester repeats its request about once a second, until its put has a quorum or has failed. */
+    private static final Duration REPEAT_TIMEOUT = Duration.ofSeconds(10);
 
     private final PullerConfig config;
     private final LocalFiles files;
@@ -55,10 +58,11 @@ final class EarlyFetch {
     /** Larger files that are being fetched. Guarded by this. */
     private final Set<FileToHold> running = new HashSet<>();
     /**
-     * Larger files that wait for a worker, with their requesters. All members fetch them in the order of the first request, so that a
-     * relay has begun a file when the next member needs it. Guarded by this.
+     * Larger files that wait for a worker. All members fetch them in the order of the first request, so that a relay has begun a file when
+     * the next member needs it. Files for which no put waits any more come last, so that the backlog of a slow voter delays no quorum.
+     * Guarded by this.
      */
-    private final Map<FileToHold, NodeId> waiting = new LinkedHashMap<>();
+    private final Map<FileToHold, Request> waiting = new LinkedHashMap<>();
     /** Larger files whose last fetch failed for lack of disk space, until the member repeats its request. */
     private final Set<FileToHold> withoutSpace = ConcurrentHashMap.newKeySet();
 
@@ -80,6 +84,9 @@ final class EarlyFetch {
         this.queue = queue;
         this.attemptContext = attemptContext;
     }
+
+    /** The first requester of a waiting file, and the time of the latest request. */
+    private record Request(NodeId requester, long latestNanos) {}
 
     /** One file of a request. */
     private static final class Item {
@@ -156,11 +163,7 @@ final class EarlyFetch {
 
     private void fetchInBackground(NodeId requester, Item item) {
         boolean hadNoSpace = withoutSpace.remove(item.file);
-        synchronized (this) {
-            if (!running.contains(item.file) && waiting.size() < MAX_WAITING) {
-                waiting.putIfAbsent(item.file, requester);
-            }
-        }
+        enqueue(requester, item.file);
         startWaiting();
         if (hadNoSpace) {
             item.response = HoldAnswer.NO_ROOM;
@@ -169,30 +172,56 @@ final class EarlyFetch {
         }
     }
 
+    private synchronized void enqueue(NodeId requester, FileToHold file) {
+        Request earlier = waiting.get(file);
+        if (earlier == null && waiting.size() >= MAX_WAITING) {
+            waiting.values().removeIf(request -> !isAwaited(request));
+        }
+        if (earlier != null || (!running.contains(file) && waiting.size() < MAX_WAITING)) {
+            waiting.put(file, new Request(earlier == null ? requester : earlier.requester(), scheduler.nanoTime()));
+        }
+    }
+
+    private boolean isAwaited(Request request) {
+        return scheduler.nanoTime() - request.latestNanos() < REPEAT_TIMEOUT.toNanos();
+    }
+
     private synchronized boolean isRunning(FileToHold file) {
         return running.contains(file);
     }
 
-    private synchronized void startWaiting() {
-        if (queue.isStopped()) {
-            waiting.clear();
-        }
-        while (running.size() < config.workers() && !waiting.isEmpty()) {
-            FileToHold file = waiting.keySet().iterator().next();
-            NodeId requester = Objects.requireNonNull(waiting.remove(file));
-            running.add(file);
-            scheduler.executeSoon(() -> {
-                try {
-                    threads.run(() -> fetchLarge(requester, file));
-                } finally {
-                    ended(file);
-                }
-            });
+    private void startWaiting() {
+        boolean isStopped = queue.isStopped(); // the queue's lock comes before all others
+        synchronized (this) {
+            if (isStopped) {
+                waiting.clear();
+            }
+            while (running.size() < config.workers() && !waiting.isEmpty()) {
+                start(waiting.entrySet().stream()
+                        .filter(each -> isAwaited(each.getValue()))
+                        .map(Map.Entry::getKey)
+                        .findFirst()
+                        .orElse(waiting.keySet().iterator().next()));
+            }
         }
     }
 
-    private synchronized void ended(FileToHold file) {
-        running.remove(file);
+    private synchronized void start(FileToHold file) {
+        NodeId requester = Objects.requireNonNull(waiting.remove(file)).requester();
+        running.add(file);
+        scheduler.executeSoon(() -> {
+            try {
+                threads.run(() -> fetchLarge(requester, file));
+            } finally {
+                ended(file);
+            }
+        });
+    }
+
+    private void ended(FileToHold file) {
+        synchronized (this) {
+            running.remove(file);
+        }
         startWaiting();
     }
 

@@ -12,6 +12,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
 import io.filereplication.disk.MemoryDisk;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -80,6 +81,38 @@ class EarlyFetchTest {
         assertThat(hold(LARGE)).isEqualTo(HoldAnswer.fetching(0));
         node.run();
         assertThat(hold(LARGE).state()).isEqualTo(State.HELD);
+    }
+
+    /** A slow voter collects the files of puts that had their quorum without it. Then another voter fails, and a put needs the slow one. */
+    @Test
+    void aFileThatAPutStillWaitsForComesBeforeOlderOnes() {
+        try (OneNode slow = new OneNode(settings -> settings.workers(1)).started()) {
+            List<FileToHold> large = new ArrayList<>();
+            for (int i = 0; i < 4; i++) {
+                byte[] content = new byte[(1 << 20) + 1 + i];
+                slow.fetcher.has(A, content);
+                large.add(file(content));
+            }
+            List<FileToHold> needed = large.subList(2, 4);
+            List<List<State>> duringFetches = new ArrayList<>();
+            slow.fetcher.hook = () -> {
+                if (duringFetches.isEmpty()) {
+                    slow.advance(Duration.ofSeconds(30));
+                }
+                duringFetches.add(slow.puller.hold(A, needed).stream()
+                        .map(HoldAnswer::state)
+                        .toList());
+            };
+            slow.puller.hold(A, large);
+            slow.run();
+
+            assertThat(duringFetches)
+                    .containsExactly(
+                            List.of(State.BUSY, State.BUSY),
+                            List.of(State.FETCHING, State.BUSY),
+                            List.of(State.HELD, State.FETCHING),
+                            List.of(State.HELD, State.HELD));
+        }
     }
 
     @Test
