@@ -20,8 +20,8 @@ import org.jspecify.annotations.Nullable;
  * The policy that decides from which member this node gets the bytes of a file, so that the links of all members work.
  *
  * <p>A new file flows along a <em>chain</em>, and each member relays it while it arrives. The chain begins at the origin. The voters follow,
- * and then the listeners, each in the circular order of their ids. All members derive the same chain, and a member waits only for members
- * before it, so no members wait in a circle.
+ * and then the listeners, each in the circular order of their ids. A member waits only for members before it, so members that agree on the
+ * origin and the configuration never wait in a circle. Otherwise the relay's timeout ends the wait.
  *
  * <pre>
  *   n3 puts a file:   n3 -> n4 -> n5 -> n1 -> n2 -> listeners

@@ -29,8 +29,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, with all members that offer the snapshot, and small ones share
- * one. If a member fails, the next one sends the rest. The attempt ends when each file is here or was rejected by all members.
+ * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, with all members
+ * that offer the snapshot, and small ones share one. If a member fails, the next one sends the rest. The attempt
+ * ends when each file is here or was rejected by all members.
  *
  * <p>Thread-safe.
  */
