@@ -164,7 +164,7 @@ final class CheckersBiteTest {
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
                     "does not come to rest",
-                    791),
+                    964),
             new Bug(
                     "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
@@ -213,7 +213,7 @@ final class CheckersBiteTest {
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
-                    46),
+                    58),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
