@@ -86,7 +86,8 @@ class InstallationIT {
             assertThat(list.succeeds().err()).isEmpty();
             assertThat(list.out()).contains("\"path\":\"\u00e4.txt\"");
             commands.stop("n1");
-            assertThat(Files.readString(node.resolve("log")))
+            // On a busy machine, Ratis warns of pauses.
+            assertThat(Files.readString(node.resolve("log")).replaceAll("(?m)^.* JvmPauseMonitor - .*$", ""))
                     .contains("n1 has stopped")
                     .doesNotContainIgnoringCase("warn");
         }
