@@ -6,6 +6,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.tls.TlsProbe;
 import java.io.IOException;
+import java.net.UnknownHostException;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
@@ -207,6 +208,10 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         }
         if (root instanceof ServerNotReadyException) {
             return "it is starting or stopping";
+        }
+        if (root instanceof UnknownHostException) {
+            // The exception's message can be only the name. The name of a stopped container does not resolve.
+            return "its host name does not resolve";
         }
         return Reasons.of(root);
     }

@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
+import java.net.UnknownHostException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -254,6 +255,14 @@ final class GroupClientTest {
         failures.add(new ServerNotReadyException("n2@group-1 is not in [RUNNING]: current state is NEW"));
 
         assertThatThrownBy(() -> ask().join()).hasMessageContaining("it is starting or stopping");
+    }
+
+    @Test
+    void aHostNameThatDoesNotResolveIsDescribedInPlainWords() {
+        failures.add(new IOException("UNAVAILABLE", new UnknownHostException("n2")));
+
+        assertThatThrownBy(() -> ask().join())
+                .hasMessageContaining("it cannot be reached: its host name does not resolve");
     }
 
     /** The member answered, so the error must not say that it cannot be reached. */
