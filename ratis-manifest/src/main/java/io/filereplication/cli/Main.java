@@ -202,7 +202,9 @@ public final class Main {
                 // The exit code still tells a script that nothing was done.
                 command.usage(command.getErr());
             } else {
-                streams.err().println(e.getMessage() + suggestion(e) + ". See --help");
+                // Some of picocli's messages end with a period.
+                String message = String.valueOf(e.getMessage()).replaceFirst("(?<=\\p{Alpha})\\.$", "");
+                streams.err().println(message + suggestion(e) + ". See --help");
             }
             return ExitCode.USAGE.number();
         });

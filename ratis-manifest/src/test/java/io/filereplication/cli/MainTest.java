@@ -29,6 +29,11 @@ class MainTest {
         assertThat(run("help", "putt").code()).isEqualTo(ExitCode.USAGE.number());
     }
 
+    @Test
+    void aSentenceOfTheParserEndsWithOnePeriod() {
+        assertThat(run("put").err()).contains(". See --help").doesNotContain(".. See");
+    }
+
     @ParameterizedTest
     @ValueSource(
             strings = {
