@@ -157,6 +157,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         FetchException failedAuthentication = null;
         FetchException failed = null;
         boolean busy = false;
+        boolean lacks = false;
         for (FetchException reason : failures) {
             if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
                 failedAuthentication = reason;
@@ -165,6 +166,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 failed = reason;
             }
             busy |= reason.kind() == FetchException.Kind.BUSY;
+            lacks |= reason.kind() == FetchException.Kind.FILE_NOT_ON_PEER;
+        }
+        if (lacks) {
+            health.lackedFile(peer);
         }
         if (failedAuthentication != null) {
             health.failedAuthentication(peer);

@@ -10,13 +10,14 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Tracks recent failures of peers, so that healthy peers are tried first. Each record expires. One authentic response
- * clears a peer's condition, but not the records of its bad copies.
+ * clears a peer's condition, but not the records of its bad copies and missing files.
  *
  * <p>Thread-safe, bounded, no I/O.
  */
 public final class PeerHealth {
     static final long UNREACHABLE_NANOS = TimeUnit.SECONDS.toNanos(30);
     static final long BUSY_NANOS = TimeUnit.SECONDS.toNanos(2);
+    static final long LACKING_NANOS = TimeUnit.SECONDS.toNanos(1);
     static final long REST_NANOS = TimeUnit.SECONDS.toNanos(60);
     static final long BAD_COPY_NANOS = TimeUnit.MINUTES.toNanos(30);
     private static final int MAX_PEERS = 1_024;
@@ -25,6 +26,7 @@ public final class PeerHealth {
     private final Ticker ticker;
     private final Map<NodeId, Seen> peers = new HashMap<>();
     private final Map<Copy, Long> badCopies = new LinkedHashMap<>();
+    private final Map<NodeId, Long> lackingUntil = new HashMap<>();
 
     /** Starts with all peers healthy. */
     public PeerHealth(Ticker ticker) {
@@ -73,6 +75,21 @@ public final class PeerHealth {
             badCopies.remove(badCopies.keySet().iterator().next());
         }
         badCopies.put(new Copy(peer, path), now + BAD_COPY_NANOS);
+    }
+
+    /** Records that the peer did not have a file. */
+    public synchronized void lackedFile(NodeId peer) {
+        long now = ticker.nanoTime();
+        lackingUntil.values().removeIf(until -> now - until >= 0);
+        if (lackingUntil.size() < MAX_PEERS) {
+            lackingUntil.put(peer, now + LACKING_NANOS);
+        }
+    }
+
+    /** Returns true if {@code peer} has just lacked a file. It probably catches up too, and lacks the next ones. */
+    public synchronized boolean lacksFiles(NodeId peer) {
+        Long until = lackingUntil.get(peer);
+        return until != null && ticker.nanoTime() - until < 0;
     }
 
     /** Returns the current condition of {@code peer}. */

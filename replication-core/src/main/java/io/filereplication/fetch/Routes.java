@@ -251,9 +251,11 @@ public final class Routes {
 
     // Catching up.
 
-    /** The candidates that have not failed recently, in their order. */
+    /** The candidates that have neither failed nor lacked a file recently, in their order. */
     public List<NodeId> well(List<NodeId> candidates, FileEntry entry) {
-        return candidates.stream().filter(peer -> isWell(peer, entry)).toList();
+        return candidates.stream()
+                .filter(peer -> isWell(peer, entry) && !health.lacksFiles(peer))
+                .toList();
     }
 
     /**

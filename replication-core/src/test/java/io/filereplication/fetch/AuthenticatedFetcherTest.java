@@ -187,5 +187,6 @@ class AuthenticatedFetcherTest extends FetchFixture {
 
         assertFailed(fetch(item(newer, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
         assertThat(health.hasBadCopy(PEER, newer.path())).isFalse();
+        assertThat(health.lacksFiles(PEER)).isTrue();
     }
 }

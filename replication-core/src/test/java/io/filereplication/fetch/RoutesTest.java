@@ -212,6 +212,17 @@ final class RoutesTest {
         }
     }
 
+    @Test
+    void aPeerThatLackedAFileIsLeftOutForASecond() {
+        List<NodeId> candidates = ids("n1 n2");
+        health.lackedFile(id("n1"));
+        health.responded(id("n1"));
+        assertThat(routes.well(candidates, file)).containsExactly(id("n2"));
+
+        time.advance(Duration.ofSeconds(1));
+        assertThat(routes.well(candidates, file)).isEqualTo(candidates);
+    }
+
     /** Returns a leg whose relay has used up the time for its first chunk. */
     private Leg withoutFirstChunk(String relay) {
         Leg leg = routes.begin(file, id(relay), 0, 0);
