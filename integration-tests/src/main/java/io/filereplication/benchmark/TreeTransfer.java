@@ -20,7 +20,10 @@ import java.util.concurrent.TimeUnit;
  */
 final class TreeTransfer implements AutoCloseable {
     private static final long REMOVAL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(120);
-    /** After so many deletes, ext4 creates files slowly for minutes, because it skips the inodes that were freed recently. */
+    /**
+     * Trees of so many files stay on a disk until the end. After their deletion, ext4 would create files slowly for minutes, and a node
+     * would keep them all in the directory that each new file passes.
+     */
     private static final int MANY_FILES = 10_000;
 
     /** No further run of a tree begins after this time, so that a slow machine needs less than ten minutes for a benchmark. */
@@ -83,7 +86,12 @@ final class TreeTransfer implements AutoCloseable {
             String name = register(tree);
             long unused = warm().resumeNanos();
             unused = warm().publishedNanos(tree.files());
-            unregister(name);
+            if (stays(tree)) {
+                unused = fresh().resumeNanos();
+                unused = fresh().publishedNanos(tree.files());
+            } else {
+                unregister(name);
+            }
         }
     }
 
@@ -124,7 +132,9 @@ final class TreeTransfer implements AutoCloseable {
         MemoryPeaks.Peaks receiver = warm().memoryPeaks();
         MemoryPeaks.Peaks server = nodes.leader().memoryPeaks();
         Taken fresh = pull(fresh(), tree);
-        unregister(name);
+        if (!stays(tree)) {
+            unregister(name);
+        }
         return new Times(warm, fresh, byTool, receiver, server);
     }
 
@@ -146,8 +156,12 @@ final class TreeTransfer implements AutoCloseable {
         });
     }
 
+    private boolean stays(FileTree tree) {
+        return isOnDisk && tree.files() >= MANY_FILES;
+    }
+
     private void delete(Path copy, FileTree tree) throws IOException {
-        if (!isOnDisk || tree.files() < MANY_FILES) {
+        if (!stays(tree)) {
             Workspace.delete(copy);
         }
     }

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -32,6 +33,9 @@ final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
     /** After more than this many tries without disk space for a file, the other files of its change no longer wait for it. */
     private static final int MAX_WITHOUT_SPACE = 3;
+
+    /** Smaller batches do not wait for their {@link #turn}. */
+    private static final int MIN_FILES_IN_TURN = 16;
 
     private static final long AS_FAST_AS_THE_DISK = 0;
 
@@ -51,6 +55,12 @@ final class PullWorker {
      * True if a worker was started but has not polled the queue yet. One at a time is enough: a worker that takes pulls starts the next.
      */
     private final AtomicBoolean isComing = new AtomicBoolean();
+
+    /**
+     * Held while a batch creates its files, and while it syncs and renames them. The fsync of a new file also writes its directory if that
+     * has changed, so another batch that changes names meanwhile doubles the writes.
+     */
+    private final Lock turn;
 
     private final SerialTask verifying;
     private final SerialTask checkingMembers;
@@ -86,6 +96,7 @@ final class PullWorker {
         this.publishQueue = publishQueue;
         this.attemptContext = attemptContext;
         this.wakeups = wakeups;
+        this.turn = scheduler.newLock();
         this.verifying = new SerialTask(scheduler, threads, this::verifyOne);
         this.checkingMembers = new SerialTask(scheduler, threads, this::checkMembers);
     }
@@ -178,9 +189,11 @@ final class PullWorker {
     private void fetch(Deque<PullAttempt> open) throws InterruptedException {
         List<PullAttempt> complete = new ArrayList<>();
         try {
-            for (PullAttempt attempt : open) {
-                attempt.begin();
-            }
+            inTurn(open.size(), () -> {
+                for (PullAttempt attempt : open) {
+                    attempt.begin();
+                }
+            });
             concludeEnded(open, complete);
             while (!open.isEmpty()) {
                 PullAttempt.fetchFromNextPeer(attemptContext, open);
@@ -194,6 +207,19 @@ final class PullWorker {
             abort(open, Verdict.STOPPED, "interrupted");
             concludeEnded(open, complete);
             keep(complete);
+        }
+    }
+
+    private void inTurn(int batchFiles, ActiveThreads.Body work) throws InterruptedException {
+        if (batchFiles < MIN_FILES_IN_TURN) {
+            work.run();
+            return;
+        }
+        turn.lock();
+        try {
+            work.run();
+        } finally {
+            turn.unlock();
         }
     }
 
@@ -288,9 +314,11 @@ final class PullWorker {
         if (wanted.isEmpty()) {
             return;
         }
-        List<Optional<StorageException>> failures = List.of();
+        List<Optional<StorageException>> failures = new ArrayList<>();
         try {
-            failures = files.keep(wanted.stream().map(PullAttempt::complete).toList());
+            List<LocalFiles.Whole> whole =
+                    wanted.stream().map(PullAttempt::complete).toList();
+            inTurn(whole.size(), () -> failures.addAll(files.keep(whole)));
         } catch (RuntimeException e) {
             log.error(LOG, "making files durable failed unexpectedly; will retry", e);
         } finally {

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class SharedLoop<T> {
     /** Maximum number of threads in the loop, including the caller. */
-    static final int MAX_THREADS = 8;
+    static final int MAX_THREADS = 16;
     /** A step that takes at least this long makes the loop request more threads. */
     static final long SLOW_NANOS = TimeUnit.MICROSECONDS.toNanos(200);
 
