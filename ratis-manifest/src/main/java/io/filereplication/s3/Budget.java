@@ -4,9 +4,11 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /** A limit for the memory that all connections use together for one purpose. Thread-safe. */
 final class Budget {
+    private final long totalBytes;
     private final AtomicLong freeBytes;
 
     Budget(long bytes) {
+        totalBytes = bytes;
         freeBytes = new AtomicLong(bytes);
     }
 
@@ -22,6 +24,10 @@ final class Budget {
 
     void release(long bytes) {
         freeBytes.addAndGet(bytes);
+    }
+
+    boolean isHalfFree() {
+        return 2 * freeBytes.get() >= totalBytes;
     }
 
     boolean isExhausted() {

@@ -3,8 +3,6 @@ package io.filereplication.s3;
 import io.filereplication.FileEntry;
 import io.filereplication.Sha256;
 import java.util.HexFormat;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /**
  * The ETag of an object. The attribute of its file is {@code content}, followed by {@code value}.
@@ -17,7 +15,8 @@ record ETag(String value, String content) {
     /** The length of the longest attribute, which ends with {@code -10000}. */
     static final int MAX_BYTES = 8 + 32 + 6;
 
-    private static final Pattern STORED = Pattern.compile("([0-9a-f]{8})([0-9a-f]{32}(?:-\\d{1,5})?)");
+    private static final int CONTENT_DIGITS = 8;
+    private static final int DIGITS = CONTENT_DIGITS + 32;
 
     static ETag of(String value, Sha256 sha256) {
         return new ETag(value, HexFormat.of().formatHex(sha256.toBytes(), 0, 4));
@@ -30,11 +29,23 @@ record ETag(String value, String content) {
 
     /** A file without an MD5 gets an ETag in the multipart form, which clients do not compare with the content. */
     static ETag of(FileEntry entry) {
-        Matcher stored = STORED.matcher(entry.attributes().asMap().getOrDefault(ATTRIBUTE, ""));
-        ETag etag = stored.matches() ? new ETag(stored.group(2), stored.group(1)) : null;
+        String stored = entry.attributes().asMap().getOrDefault(ATTRIBUTE, "");
+        ETag etag = isStored(stored)
+                ? new ETag(stored.substring(CONTENT_DIGITS), stored.substring(0, CONTENT_DIGITS))
+                : null;
         return etag != null && etag.fits(entry)
                 ? etag
                 : of(entry.sha256().hex().substring(0, 32) + "-1", entry.sha256());
+    }
+
+    /** Matches {@code [0-9a-f]{40}(-[0-9]{1,5})?}. A regular expression would take a fifth of the time of a listing. */
+    private static boolean isStored(String text) {
+        boolean isValid = text.length() >= DIGITS && text.length() != DIGITS + 1 && text.length() <= MAX_BYTES;
+        for (int i = 0; isValid && i < text.length(); i++) {
+            char c = text.charAt(i);
+            isValid = i == DIGITS ? c == '-' : (c >= '0' && c <= '9') || (i < DIGITS && c >= 'a' && c <= 'f');
+        }
+        return isValid;
     }
 
     /** Returns false if {@code entry} certainly has other content than the object with this ETag. */

@@ -32,7 +32,10 @@ import org.slf4j.LoggerFactory;
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class ReplySender {
     private static final Logger LOG = LoggerFactory.getLogger(ReplySender.class);
-    private static final int LARGE_PIECE_BYTES = 256 * 1024;
+    /** The size of a piece while half of the budget is free. Each piece wakes two threads, which costs as much as copying 256 KiB. */
+    private static final int LARGE_PIECE_BYTES = 1 << 20;
+    /** The size of a piece otherwise. A client must take this many bytes within the timeout. */
+    private static final int PROGRESS_BYTES = 256 * 1024;
     /** The size of a piece if the budget is exhausted. */
     private static final int SMALL_PIECE_BYTES = 16 * 1024;
 
@@ -127,7 +130,7 @@ final class ReplySender {
 
     private void sendPiece(Reply reply, OpenFile file, long position, boolean isReusable, Consumer<Boolean> done) {
         long rest = reply.range().end() - position;
-        int large = (int) Math.min(rest, LARGE_PIECE_BYTES);
+        int large = (int) Math.min(rest, shared.streams().isHalfFree() ? LARGE_PIECE_BYTES : PROGRESS_BYTES);
         int reserved = large > SMALL_PIECE_BYTES && shared.streams().tryReserve(large) ? large : 0;
         int bytes = reserved > 0 ? large : Math.min(large, SMALL_PIECE_BYTES);
         isReading = true;
@@ -142,6 +145,10 @@ final class ReplySender {
                     if (!hasBegun) {
                         hasBegun = true;
                         channel.write(head(reply, isReusable));
+                    }
+                    while (piece.readableBytes() > PROGRESS_BYTES) {
+                        channel.write(new DefaultHttpContent(piece.readRetainedSlice(PROGRESS_BYTES)))
+                                .addListener(sent -> progressed.run());
                     }
                     channel.writeAndFlush(
                                     bytes == rest ? new DefaultLastHttpContent(piece) : new DefaultHttpContent(piece))

@@ -13,13 +13,14 @@ import java.util.Locale;
 final class Xml {
     static final String DECLARATION = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
-                    "uuuu-MM-dd'T'HH:mm:ss.SSS'Z'", Locale.ROOT)
-            .withZone(ZoneOffset.UTC);
+    private static final DateTimeFormatter SECOND =
+            DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss.", Locale.ROOT).withZone(ZoneOffset.UTC);
     private static final String OWNER = "file-replication";
 
     private final StringBuilder text = new StringBuilder(DECLARATION);
     private final Deque<String> open = new ArrayDeque<>();
+    private long epochSecond;
+    private String second = "";
 
     Xml(String root) {
         // Clients do not recognize an error that has the namespace.
@@ -41,24 +42,43 @@ final class Xml {
 
     Xml add(String name, Object value) {
         begin(name);
-        String plain = value instanceof Instant time ? TIME.format(time) : value.toString();
-        for (int i = 0; i < plain.length(); i++) {
-            char c = plain.charAt(i);
-            switch (c) {
-                case '<' -> text.append("&lt;");
-                case '>' -> text.append("&gt;");
-                case '&' -> text.append("&amp;");
-                case '"' -> text.append("&quot;");
-                default -> {
-                    if (c < ' ' || c >= 0xfffe) {
-                        text.append("&#").append((int) c).append(';');
-                    } else {
-                        text.append(c);
-                    }
-                }
-            }
+        if (value instanceof Instant time) {
+            append(time);
+        } else {
+            appendEscaped(value.toString());
         }
         return end();
+    }
+
+    /** Formats each second once, because neighbours in a listing were often written together. */
+    private void append(Instant time) {
+        if (second.isEmpty() || time.getEpochSecond() != epochSecond) {
+            epochSecond = time.getEpochSecond();
+            second = SECOND.format(time);
+        }
+        int millis = time.getNano() / 1_000_000;
+        text.append(second).append(millis / 100).append(millis / 10 % 10).append(millis % 10);
+        text.append('Z');
+    }
+
+    private void appendEscaped(String plain) {
+        int from = 0;
+        for (int i = 0; i < plain.length(); i++) {
+            char c = plain.charAt(i);
+            String escaped = switch (c) {
+                case '<' -> "&lt;";
+                case '>' -> "&gt;";
+                case '&' -> "&amp;";
+                case '"' -> "&quot;";
+                default -> c < ' ' || c >= 0xfffe ? "&#" + (int) c + ';' : null;
+            };
+            if (escaped != null) {
+                text.append(plain.substring(from, i)).append(escaped);
+                from = i + 1;
+            }
+        }
+        // Java 17 copies a whole string at once, but a range character by character.
+        text.append(plain.substring(from));
     }
 
     /** Adds the one owner of all buckets and objects. */

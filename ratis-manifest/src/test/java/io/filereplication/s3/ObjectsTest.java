@@ -1,5 +1,6 @@
 package io.filereplication.s3;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
@@ -7,7 +8,9 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.HashMap;
@@ -116,6 +119,29 @@ class ObjectsTest extends WithEndpoint {
                 .doesNotContainKeys("set-cookie", "x-amz-meta-bad")
                 .containsEntry("x-amz-meta-good", "\u00e4");
         assertThat(send("GET", "/sales/a?response-expires=a%0D%0Ab").status()).isEqualTo(400);
+    }
+
+    @Test
+    void ignoresAMalformedETagAttribute() throws Exception {
+        Path source = Files.writeString(directory.resolve("one"), "one");
+        String md5 = "0123456789abcdef".repeat(2);
+        for (String end : List.of("", "-7", "-10000", "-", "-100000", "-a", "0", "+1")) {
+            s3.put(FilePath.of("sales/a"), source, Attributes.of(Map.of(ETag.ATTRIBUTE, "00000003" + md5 + end)));
+
+            assertThat(send("HEAD", "/sales/a").headers().get("etag").contains(md5))
+                    .as(end)
+                    .isEqualTo(List.of("", "-7", "-10000").contains(end));
+        }
+    }
+
+    @Test
+    void writesTimesWithThreeDigitsOfMilliseconds() {
+        Xml xml = new Xml("R");
+        List<String> times =
+                List.of("1970-01-01T00:00:00.007Z", "1970-01-01T00:00:00.120Z", "2026-12-26T09:05:01.000Z");
+        times.forEach(time -> xml.add("T", Instant.parse(time)));
+
+        assertThat(new String(xml.toBytes(), UTF_8)).contains("<T>" + String.join("</T><T>", times) + "</T>");
     }
 
     @Test
