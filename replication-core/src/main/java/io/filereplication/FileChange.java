@@ -111,6 +111,19 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
+     * Like {@link #copy}, but takes the same short time for any size, because neither this call nor the commit waits for the second
+     * file. Each node that has the source holds its bytes for the target, and {@link FileReplication#open} reads them at once. The
+     * file appears at its path when the node has copied and verified it; {@link FileReplication#awaitLocal} waits for that.
+     *
+     * <p>Works as {@link #copy} for a file of at most 1 MiB, on a file system without hard links, and if the disk has no space for all
+     * unfinished copies.
+     */
+    default FileChange copyInBackground(FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        return copy(source, target, attributes);
+    }
+
+    /**
      * Like {@link #copy}, but keeps the attributes and the creation time, and deletes the source. The change conflicts unless the
      * source's path still has {@code source}. A move counts as a put and a delete.
      *

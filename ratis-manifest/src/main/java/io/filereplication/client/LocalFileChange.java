@@ -28,6 +28,7 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -68,6 +69,9 @@ final class LocalFileChange implements FileChange {
     private final Map<FilePath, PendingFile> puts = new LinkedHashMap<>();
     /** Put files whose bytes are not synced yet. Each has a file descriptor. */
     private final List<PendingFile> open = new ArrayList<>();
+
+    /** The targets of copies in the background. The commit does not wait until they are published. */
+    private final Set<FilePath> unawaited = new HashSet<>();
 
     /** The recipes of concatenations. They are never registered. */
     private final List<PendingFile> recipes = new ArrayList<>();
@@ -244,6 +248,20 @@ final class LocalFileChange implements FileChange {
     public FileChange copy(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         keep(source, target, target.equals(source.path()));
+        draft.copy(source, target, node.clock().instant(), attributes);
+        return this;
+    }
+
+    @Override
+    public FileChange copyInBackground(FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        draft.requireNew(target);
+        PendingFile linked = target.equals(source.path()) ? null : new Sources(node).linkToCopy(source, target);
+        if (linked == null) {
+            return copy(source, target, attributes);
+        }
+        puts.put(target, linked);
+        unawaited.add(target);
         draft.copy(source, target, node.clock().instant(), attributes);
         return this;
     }
@@ -491,7 +509,9 @@ final class LocalFileChange implements FileChange {
         int ordinal = result.at().ordinal() + change.deletes().size();
         for (Change.Put put : change.puts()) {
             FileEntry entry = entry(put, new Lsn(result.at().index(), ordinal++), result);
-            CompletableFuture<FileEntry> here = node.puller().awaitLocal(put.path(), entry.contentLsn());
+            CompletableFuture<FileEntry> here = unawaited.contains(put.path())
+                    ? CompletableFuture.completedFuture(entry)
+                    : node.puller().awaitLocal(put.path(), entry.contentLsn());
             if (!entry.contentLsn().equals(entry.lsn()) || !entry.createdAt().equals(millis(put.createdAt()))) {
                 // The path already had this content, so the puller gets no event. If the file is missing here, the
                 // puller can use these bytes.

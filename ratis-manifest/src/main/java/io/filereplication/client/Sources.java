@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their way to this node. */
@@ -37,29 +38,56 @@ final class Sources {
         return node.files().keepLinked(source, target);
     }
 
+    /** Like {@link #link}, for a source that keeps its path. The pull of the target makes the copy. */
+    @Nullable
+    PendingFile linkToCopy(FileEntry source, FilePath target)
+            throws IOException, StorageException, InterruptedException {
+        open(source).close();
+        return node.files().keepToCopy(source, target);
+    }
+
     /** Keeps the bytes of {@code parts}, one after another, as the content of {@code target}. Verifies each part. */
     PendingFile concatenate(FilePath target, List<FileEntry> parts)
             throws IOException, StorageException, InterruptedException {
         long sizeBytes = parts.stream().mapToLong(FileEntry::sizeBytes).sum();
         ByteBuffer buffer = ByteBuffer.allocate(LocalFileChange.copyBytes(sizeBytes));
         try (PutFile file = node.files().beginPut(target, sizeBytes)) {
+            if (parts.size() == 1) {
+                // The digest of the new file verifies the source.
+                copy(parts.get(0), buffer, file, bytes -> {});
+                PendingFile copy = file.finish();
+                if (!copy.sha256().equals(parts.get(0).sha256())) {
+                    copy.close();
+                    throw damaged(parts.get(0));
+                }
+                return copy;
+            }
             for (FileEntry part : parts) {
                 MessageDigest digest = Sha256.newDigest();
-                try (OpenFile in = open(part)) {
-                    for (long at = 0; in.read(buffer.clear(), at) >= 0; at += buffer.limit()) {
-                        digest.update(buffer.flip().duplicate());
-                        file.write(buffer);
-                    }
-                }
+                copy(part, buffer, file, digest::update);
                 if (!Sha256.of(digest.digest()).equals(part.sha256())) {
-                    node.files().doubt(part.path(), part.sha256());
-                    node.puller().enqueue(part);
-                    throw new StorageException(
-                            "This node's copy of " + part.version() + " is damaged and is fetched again: retry later");
+                    throw damaged(part);
                 }
             }
             return file.finish();
         }
+    }
+
+    private void copy(FileEntry part, ByteBuffer buffer, PutFile file, Consumer<ByteBuffer> hash)
+            throws IOException, StorageException, InterruptedException {
+        try (OpenFile in = open(part)) {
+            for (long at = 0; in.read(buffer.clear(), at) >= 0; at += buffer.limit()) {
+                hash.accept(buffer.flip().duplicate());
+                file.write(buffer);
+            }
+        }
+    }
+
+    private StorageException damaged(FileEntry part) throws StorageException {
+        node.files().doubt(part.path(), part.sha256());
+        node.puller().enqueue(part);
+        return new StorageException(
+                "This node's copy of " + part.version() + " is damaged and is fetched again: retry later");
     }
 
     private OpenFile open(FileEntry source) throws IOException, StorageException, InterruptedException {

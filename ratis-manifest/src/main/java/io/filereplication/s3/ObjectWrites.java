@@ -78,7 +78,7 @@ final class ObjectWrites {
             ETag etag = ETag.of(source);
             Metadata metadata = replacement == null ? Metadata.of(source) : replacement;
             try (FileChange change = files.change()) {
-                change.copy(source, path, metadata.attributes(etag, present, clock.instant()));
+                change.copyInBackground(source, path, metadata.attributes(etag, present, clock.instant()));
                 return Namespace.commit(change, request, path, present)
                         .thenApply(entry -> copied("CopyObjectResult", etag, entry));
             }

@@ -10,8 +10,12 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
+import io.filereplication.StorageException;
 import io.filereplication.manifest.Change;
+import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
@@ -45,7 +49,10 @@ final class SourcesTest {
     }
 
     private FileEntry register(FilePath path) {
-        byte[] bytes = ROWS.getBytes(UTF_8);
+        return register(path, ROWS.getBytes(UTF_8));
+    }
+
+    private FileEntry register(FilePath path, byte[] bytes) {
         Sha256 sha256 = Sha256.of(Sha256.newDigest().digest(bytes));
         Change.Put put = new Change.Put(path, sha256, bytes.length, Instant.EPOCH, Attributes.NONE, null);
         node.log.write(OTHER, new Change(node.log.leader.round(), List.of(), List.of(put), ByteString.EMPTY));
@@ -75,6 +82,34 @@ final class SourcesTest {
         }
 
         assertThat(node.published(SOURCE)).isNull();
+    }
+
+    @Test
+    void aCopyInTheBackgroundIsCommittedAndReadableBeforeItsFileExists() throws Exception {
+        byte[] large = ROWS.repeat(6_000).getBytes(UTF_8);
+        node.storage.place(SOURCE, large);
+        FileEntry source = register(SOURCE, large);
+        node.time.runReady();
+        node.storage.failWhen(StorageException.Kind.FAILED, step -> step.startsWith("write .filereplication/partial"));
+
+        try (FileChange change = node.files.change()) {
+            CompletableFuture<?> done =
+                    change.copyInBackground(source, TARGET, Attributes.NONE).commitAsync();
+            node.time.runReady();
+            assertThat(done).isCompleted();
+        }
+        assertThat(node.published(TARGET)).isNull();
+        try (OpenFile file = node.files.open(TARGET)) {
+            ByteBuffer bytes = ByteBuffer.allocate(large.length);
+            assertThat(file.read(bytes, 0)).isEqualTo(large.length);
+            assertThat(bytes.array()).isEqualTo(large);
+        }
+
+        node.storage.failWhen(StorageException.Kind.FAILED, step -> false);
+        node.time.pass(Duration.ofMinutes(1));
+        assertThat(node.published(TARGET)).isEqualTo(large);
+        assertThat(node.storage.stat(TARGET.value()).stamp().inode())
+                .isNotEqualTo(node.storage.stat(SOURCE.value()).stamp().inode());
     }
 
     @Test

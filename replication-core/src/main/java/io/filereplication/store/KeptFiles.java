@@ -189,6 +189,15 @@ final class KeptFiles {
         return large.subSet(hex + "-", hex + ".").stream().map(files::get).filter(Objects::nonNull);
     }
 
+    /** The total size of the files that may still need a copy. */
+    long undecidedBytes() {
+        return large.stream()
+                .map(files::get)
+                .filter(file -> file != null && !file.isDecided())
+                .mapToLong(Kept::sizeBytes)
+                .sum();
+    }
+
     /** Called after a crash. Returns true if the bytes of {@code file} are still kept. They then count as verified. */
     boolean recognise(PublishedFile file) throws StorageException {
         String name = Names.of(file.entry());

@@ -229,6 +229,14 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     @Nullable
     PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException;
 
+    /**
+     * Like {@link #keepLinked}, for a change in which the source keeps its file. The pull of the target makes the copy.
+     *
+     * @return null also if the disk has no space for this copy and for those that pulls still have to make
+     */
+    @Nullable
+    PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException;
+
     // Scrub.
 
     /** The scrub position that was last passed to {@link #recordScrub}, also by an earlier process. Empty if there is none. */

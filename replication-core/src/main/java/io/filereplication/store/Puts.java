@@ -500,14 +500,22 @@ final class Puts {
         }
     }
 
+    /** See {@link LocalFiles#keepToCopy}. */
+    @Nullable
+    PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
+        boolean mayWait = ContentIndex.covers(source.sizeBytes())
+                && parts.reservations().missing(kept.undecidedBytes() + source.sizeBytes()) <= 0;
+        return mayWait ? keepLinked(source, target, KeptFiles.Sharing.UNDECIDED) : null;
+    }
+
     /** See {@link LocalFiles#keepLinked}. */
     @Nullable
-    PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException {
+    PendingFile keepLinked(FileEntry source, FilePath target, KeptFiles.Sharing sharing) throws StorageException {
         beginPut(maxPuts);
         Kept file = null;
         PendingFile result = null;
         try {
-            file = reuse.linkForMove(source, target);
+            file = reuse.link(source, target, sharing);
             // Peers without the content need the digests.
             if (file != null && contents.digestsOf(file, target, source.sha256()) != null) {
                 result = new Linked(file, target, source);

@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -52,7 +53,6 @@ final class Reuse {
     private static final int MAX_EQUAL_FILES = 10_000;
 
     private static final int MAX_RECIPES = 1_024;
-    private static final int COPY_BYTES = 1 << 20;
 
     private final StoreParts parts;
     private final Disk disk;
@@ -177,10 +177,10 @@ final class Reuse {
         return link(whole(entry), entry.path(), Sharing.UNDECIDED);
     }
 
-    /** Like {@link #link(FileEntry)}, but links the file of {@code source}, which is known to lose its path. */
+    /** Like {@link #link(FileEntry)}, but links the file of {@code source}. It is {@link Sharing#CLAIMED} if the source loses its path. */
     @Nullable
-    Kept linkForMove(FileEntry source, FilePath target) throws StorageException {
-        return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, Sharing.CLAIMED);
+    Kept link(FileEntry source, FilePath target, Sharing sharing) throws StorageException {
+        return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, sharing);
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing) throws StorageException {
@@ -373,6 +373,7 @@ final class Reuse {
                                 entry.path());
                 return false;
             }
+            building.flush();
             FileStamp stamp = out.sync();
             parts.digests().save(building.hasher.digests());
             kept.release(replace(name, name, entry.path(), stamp));
@@ -417,12 +418,12 @@ final class Reuse {
         return null;
     }
 
-    /** A file that is being written from local files. */
+    /** A file that is being written from local files. It is appended in full chunks, which can bypass the page cache. */
     private final class Building {
         private final SpaceReservations.Reservation space;
         private final Disk.Writer out;
         private final PrefixHasher hasher = new PrefixHasher();
-        private final ByteBuffer buffer = ByteBuffer.allocate(COPY_BYTES);
+        private final ByteBuffer buffer = ByteBuffer.allocate(PrefixDigests.CHUNK_BYTES);
 
         Building(SpaceReservations.Reservation space, Disk.Writer out) {
             this.space = space;
@@ -450,10 +451,10 @@ final class Reuse {
         }
 
         private boolean copy(Disk.Reader in, long sizeBytes) throws StorageException {
-            for (long at = 0; at < sizeBytes; at += buffer.limit()) {
-                buffer.clear().limit((int) Math.min(buffer.capacity(), sizeBytes - at));
+            for (long at = 0; at < sizeBytes; ) {
+                ByteBuffer piece = buffer.slice().limit((int) Math.min(buffer.remaining(), sizeBytes - at));
                 try {
-                    if (in.read(buffer, at) <= 0) {
+                    if (in.read(piece, at) <= 0) {
                         return false;
                     }
                 } catch (StorageException e) {
@@ -463,11 +464,22 @@ final class Reuse {
                     LOG.debug("a source cannot be read", e);
                     return false;
                 }
-                hasher.update(buffer.flip().duplicate());
-                space.use(buffer.remaining());
-                out.write(buffer.duplicate(), out.length());
+                at += piece.position();
+                buffer.position(buffer.position() + piece.position());
+                hasher.update(piece.flip());
+                if (!buffer.hasRemaining()) {
+                    flush();
+                }
             }
             return true;
+        }
+
+        void flush() throws StorageException {
+            if (buffer.flip().hasRemaining()) {
+                space.use(buffer.remaining());
+                out.append(buffer);
+            }
+            buffer.clear();
         }
     }
 

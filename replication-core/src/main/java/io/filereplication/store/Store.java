@@ -696,7 +696,12 @@ public final class Store implements LocalFiles {
 
     @Override
     public @Nullable PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException {
-        return puts.keepLinked(source, target);
+        return puts.keepLinked(source, target, KeptFiles.Sharing.CLAIMED);
+    }
+
+    @Override
+    public @Nullable PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
+        return puts.keepToCopy(source, target);
     }
 
     // For tests.

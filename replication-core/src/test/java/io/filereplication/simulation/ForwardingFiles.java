@@ -206,6 +206,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public @Nullable PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
+        return files.keepToCopy(source, target);
+    }
+
+    @Override
     public String scrub() {
         return files.scrub();
     }

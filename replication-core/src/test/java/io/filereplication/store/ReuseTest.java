@@ -327,6 +327,26 @@ final class ReuseTest {
     }
 
     @Test
+    void aPostponedCopySurvivesALossOfPower() throws Exception {
+        store.keepToCopy(A, B.path()).sync();
+        register(A, B);
+        assertThat(store.isKept(B)).as("may be published as it is").isFalse();
+        restart();
+
+        assertThat(receive(B)).isTrue();
+        assertThat(change(List.of(B))).containsExactly(Result.PUBLISHED);
+        assertSeparateAndIntact("a", "b");
+    }
+
+    @Test
+    void copiesArePostponedOnlyWhileAllOfThemFit() throws Exception {
+        begin(new MemoryDisk(LARGE.length * 3L));
+
+        assertThat(store.keepToCopy(A, B.path())).isNotNull();
+        assertThat(store.keepToCopy(A, C.path())).isNull();
+    }
+
+    @Test
     void theOldPathOfAMovedFileTakesNoSpaceFromRestorableFiles() throws Exception {
         begin(new MemoryDisk(LARGE.length * 5L));
         FileEntry small = fixture.pull(store, "small", bytes("small"), 1);
