@@ -48,7 +48,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private final String name;
     private final NodeLog log;
     private final PeerNews news;
-    /** True while a striped fetch has twice the usual window. One at a time has it, so that many workers do not need twice the memory. */
+    /** True while a striped fetch has the wide window. One at a time has it, so that the memory does not grow with the workers. */
     private final AtomicBoolean hasWideWindow = new AtomicBoolean();
 
     private volatile boolean closed;
@@ -118,7 +118,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private void fetchStriped(NodeId peer, FileReception file, Routes.Stripes stripes, Waiting waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
-        long windowBytes = (isWide ? 4L : 2L) * RangePlan.MAX_REQUEST_BYTES;
+        long windowBytes = isWide ? stripes.wideWindowBytes() : 2L * RangePlan.MAX_REQUEST_BYTES;
         try (StripedRun run = new StripedRun(
                 transport, sessions, config, incoming, waiting, file, stripes, windowBytes, this::leftOut)) {
             run.run();

@@ -283,7 +283,8 @@ public final class Routes {
      * its speed, and a very slow peer gets none. Used by one thread.
      */
     public static final class Stripes {
-        private static final int MAX_PEERS = 32;
+        private static final int MAX_PEERS = 64;
+        private static final int SPARE_CHUNKS = 8;
         /** A smaller rest of a file is one request. */
         private static final long MIN_BYTES = RangePlan.MAX_REQUEST_BYTES;
         /** A range is taken back when an idle peer could have sent it this many times, but not before {@link #MIN_OVERDUE}. */
@@ -328,6 +329,11 @@ public final class Routes {
 
         void sends(NodeId peer) {
             sender = peer;
+        }
+
+        /** The window of the one file that may use the most memory: at least a chunk for each peer, and some for uneven arrivals. */
+        long wideWindowBytes() {
+            return Math.max(4L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK);
         }
 
         /** The size of a range: if possible, each peer has two in the window, so that its link never idles. */

@@ -16,9 +16,11 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -221,6 +223,17 @@ final class RoutesTest {
 
         time.advance(Duration.ofSeconds(1));
         assertThat(routes.well(candidates, file)).isEqualTo(candidates);
+    }
+
+    @Test
+    void theWideWindowHasAChunkForEachPeerUpToALimit() {
+        Map.of(3, 16, 20, 28, 200, 72).forEach((peers, mib) -> {
+            List<NodeId> all =
+                    IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
+
+            assertThat(Routes.Stripes.of(all.get(0), all, 1_000 * MIB).wideWindowBytes())
+                    .isEqualTo(mib * MIB);
+        });
     }
 
     /** Returns a leg whose relay has used up the time for its first chunk. */
