@@ -313,7 +313,10 @@ public final class Routes {
         private Stripes(NodeId first, List<NodeId> others) {
             sender = first;
             shares.put(first, new Share());
-            others.stream().limit(MAX_PEERS - 1).forEach(peer -> shares.putIfAbsent(peer, new Share()));
+            others.stream()
+                    .filter(peer -> !peer.equals(first))
+                    .limit(MAX_PEERS - 1)
+                    .forEach(peer -> shares.putIfAbsent(peer, new Share()));
         }
 
         /** Returns the stripes for a fetch of {@code missingBytes} from {@code first}, or null if other peers would not help. */
