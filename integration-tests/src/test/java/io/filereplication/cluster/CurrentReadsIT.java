@@ -6,10 +6,15 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.status.TermReport;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.util.CodeInjectionForTesting;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -42,6 +47,24 @@ class CurrentReadsIT {
                 .thenApply(current -> cluster.node(node).files().get(FilePath.of("a")));
     }
 
+    /** A follower learns of the commit of Ratis's last metadata entry only with the next heartbeat. */
+    private static void assertReadsDoNotWaitForMetadata(RaftServer leader) throws IOException {
+        RaftServer.Division division =
+                leader.getDivision(leader.getGroupIds().iterator().next());
+        RaftLog log = division.getRaftLog();
+        await("an index before the committed metadata entry")
+                .atMost(TestCluster.TIMEOUT)
+                .until(() -> {
+                    long committed = log.getLastCommittedIndex();
+                    TermReport.Lead lead =
+                            TermReport.of(division, new UUID(0, 0)).lead();
+                    return lead != null
+                            && lead.commitIndex() < committed
+                            && log.get(lead.commitIndex() + 1).hasMetadataEntry()
+                            && !log.get(lead.commitIndex()).hasMetadataEntry();
+                });
+    }
+
     @Test
     void readsWriteNoEntryAndALeaderThatIsCutOffNeverShowsAnOldFile() throws Exception {
         try (TestCluster cluster = new TestCluster(directory, 3).start()) {
@@ -64,6 +87,7 @@ class CurrentReadsIT {
                                     .orElse(0),
                             node -> node > 0);
             int other = old % 3 + 1;
+            assertReadsDoNotWaitForMetadata(cluster.node(old).server());
 
             // The old leader hears nothing of the next term, and the others hear its heartbeats no more. It still gets
             // their terms.

@@ -10,11 +10,14 @@ import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto.LogEntryBodyCase;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.LogEntryHeader;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.LifeCycle;
@@ -39,12 +42,13 @@ public record TermReport(
     /**
      * The state of a leader.
      *
+     * @param commitIndex no entry with an effect is committed beyond this index
      * @param voters the voters of its newest configuration
      * @param oldVoters the former voters if that configuration is a joint one, and otherwise empty
      */
     public record Lead(long commitIndex, Set<NodeId> voters, Set<NodeId> oldVoters) {}
 
-    /** Reads the report of {@code division}. Returns null unless the division runs. Takes no lock. */
+    /** Reads the report of {@code division}. Returns null unless the division runs. Reads no disk. */
     public static @Nullable TermReport of(RaftServer.Division division, UUID history) {
         DivisionInfo info = division.getInfo();
         if (info.getLifeCycleState() != LifeCycle.State.RUNNING) {
@@ -55,7 +59,7 @@ public record TermReport(
         long term = info.getCurrentTerm();
         Lead lead = null;
         if (info.isLeader() && info.isLeaderReady()) {
-            long commitIndex = division.getRaftLog().getLastCommittedIndex();
+            long commitIndex = lastCommittedWithEffect(division.getRaftLog());
             RaftConfiguration configuration = division.getRaftConf();
             lead = new Lead(
                     commitIndex,
@@ -64,6 +68,26 @@ public record TermReport(
         }
         long after = info.getCurrentTerm();
         return new TermReport(RaftIds.nodeId(division.getId()), history, after, after == term ? lead : null);
+    }
+
+    /**
+     * Skips the metadata entries at the end of the committed log. Ratis appends one after each commit, which tells the followers of that
+     * commit. They learn of the commit of the metadata entry only with the next heartbeat, and a read must not wait for that.
+     */
+    private static long lastCommittedWithEffect(RaftLog log) {
+        long index = log.getLastCommittedIndex();
+        try {
+            while (isMetadata(log.getEntries(index, index + 1))) {
+                index--;
+            }
+        } catch (IndexOutOfBoundsException | IllegalStateException purgedOrClosed) {
+            // Only metadata entries were skipped, so the index is still right.
+        }
+        return index;
+    }
+
+    private static boolean isMetadata(LogEntryHeader @Nullable [] found) {
+        return found != null && found.length == 1 && found[0].getLogEntryBodyCase() == LogEntryBodyCase.METADATAENTRY;
     }
 
     private static Set<NodeId> ids(Collection<RaftPeer> peers) {
