@@ -402,7 +402,12 @@ final class Journal implements AutoCloseable {
     /** Returns true if the path has this content and no running switch changes the path. */
     boolean has(FileEntry entry) {
         PublishedFile file = published.get(entry.path());
-        return file != null && file.has(entry) && !changing.contains(entry.path());
+        return file != null && file.has(entry) && !isChanging(entry.path());
+    }
+
+    /** Returns true if the running switch may change the file of {@code path}. */
+    boolean isChanging(FilePath path) {
+        return changing.contains(path);
     }
 
     /**

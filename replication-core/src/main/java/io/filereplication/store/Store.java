@@ -255,14 +255,10 @@ public final class Store implements LocalFiles {
     public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         OpenFile opened = puts.open(path, sha256, sizeBytes);
         if (opened == null) {
-            opened = openPublished(path, sha256, sizeBytes);
+            opened = openPublishedOrKept(path, sha256, sizeBytes);
         }
         if (opened == null) {
-            opened = openKept(path, sha256, sizeBytes);
-        }
-        if (opened == null) {
-            // The file may have been published between the two checks.
-            opened = openPublished(path, sha256, sizeBytes);
+            opened = openRenamed(path, sha256, sizeBytes);
         }
         if (opened != null) {
             return new Opening.Opened(opened);
@@ -280,6 +276,30 @@ public final class Store implements LocalFiles {
                 && !foreign.isOther(path, sha256, seen.stamp())
                 && !foreign.isUnreadable(path, seen.stamp());
         return mayBe ? new Opening.NotReady() : new Opening.NotHere();
+    }
+
+    private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
+            throws StorageException {
+        OpenBytes published = openPublished(path, sha256, sizeBytes);
+        return published != null ? published : openKept(path, sha256, sizeBytes);
+    }
+
+    /**
+     * Opens a kept file that was published, or replaced by its copy, during the first attempt. The disk has the new name before memory
+     * has it, so this method waits for a rename that is still running.
+     */
+    private @Nullable OpenBytes openRenamed(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+        // The checks follow the order in which a file moves: kept, in a switch, published.
+        Kept file = kept.get(Names.of(path, sha256));
+        if ((file == null || file.stamp() == null) && !journal.isChanging(path)) {
+            return openPublished(path, sha256, sizeBytes);
+        }
+        switching.lock();
+        try {
+            return openPublishedOrKept(path, sha256, sizeBytes);
+        } finally {
+            switching.unlock();
+        }
     }
 
     private @Nullable OpenBytes openPublished(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {

@@ -24,6 +24,8 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -121,6 +123,52 @@ final class ReuseTest {
             inodes.add(inode(path));
         }
         assertThat(inodes).doesNotHaveDuplicates();
+    }
+
+    /** Opens the file on another thread, while this thread pauses in a call of the disk until the reader has ended or waits for a lock. */
+    private Future<Boolean> openMeanwhile(MemoryDisk paused, FileEntry entry) {
+        FutureTask<Boolean> isOpened = new FutureTask<>(() -> {
+            if (store.open(entry.path(), entry.sha256(), entry.sizeBytes()) instanceof Opening.Opened opened) {
+                opened.file().close();
+                return true;
+            }
+            return false;
+        });
+        Thread reader = new Thread(isOpened);
+        reader.start();
+        synchronized (paused) {
+            while (!isOpened.isDone() && reader.getState() != Thread.State.WAITING) {
+                try {
+                    paused.wait(1);
+                } catch (InterruptedException e) {
+                    throw new AssertionError(e);
+                }
+            }
+        }
+        return isOpened;
+    }
+
+    @Test
+    void aHeldFileCanBeOpenedAtEachStepOfItsCopyAndItsSwitch() throws Exception {
+        assertThat(hold(B)).isTrue();
+        List<Future<Boolean>> readers = new ArrayList<>();
+        disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk paused) {
+                readers.add(openMeanwhile(paused, B));
+            }
+
+            @Override
+            public void syncs(MemoryDisk unused) {}
+        });
+        copyAToB();
+        disk.watch(null);
+
+        List<Boolean> opened = new ArrayList<>();
+        for (Future<Boolean> reader : readers) {
+            opened.add(reader.get());
+        }
+        assertThat(opened).containsOnly(true);
     }
 
     /** A hash would notice the flipped bit. The scrub finds it at the new path, as it would have at the old one. */
