@@ -102,6 +102,9 @@ final class Repair {
         }
         election = nextElection();
         List<String> members = Cluster.members(leader.get());
+        if (!members.contains(leader.get().id())) {
+            return not(leader.get() + " was removed, but still leads");
+        }
         dealWithStrangers(members, leader.get());
         return hasOnlyLivingMembers(members, leader.get())
                 && hasNobodyWaiting(members)
