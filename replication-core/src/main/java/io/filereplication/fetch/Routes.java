@@ -336,7 +336,7 @@ public final class Routes {
 
         /** The window of the one file that may use the most memory: at least a chunk for each peer, and some for uneven arrivals. */
         long wideWindowBytes() {
-            return Math.max(4L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK);
+            return Math.max(3L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK);
         }
 
         /** The size of a range: if possible, each peer has two in the window, so that its link never idles. */

@@ -227,7 +227,7 @@ final class RoutesTest {
 
     @Test
     void theWideWindowHasAChunkForEachPeerUpToALimit() {
-        Map.of(3, 16, 20, 28, 200, 72).forEach((peers, mib) -> {
+        Map.of(3, 12, 20, 28, 200, 72).forEach((peers, mib) -> {
             List<NodeId> all =
                     IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
 

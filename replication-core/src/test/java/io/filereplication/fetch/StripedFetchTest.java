@@ -44,7 +44,7 @@ final class StripedFetchTest extends FetchFixture {
         });
 
         assertWhole(item);
-        assertThat(ahead).allMatch(bytes -> bytes <= 16 * MIB);
+        assertThat(ahead).allMatch(bytes -> bytes <= 12 * MIB);
     }
 
     @Test
