@@ -38,7 +38,7 @@ record ETag(String value, String content) {
                 : of(entry.sha256().hex().substring(0, 32) + "-1", entry.sha256());
     }
 
-    /** Matches {@code [0-9a-f]{40}(-[0-9]{1,5})?}. A regular expression would take a fifth of the time of a listing. */
+    /** Matches {@code [0-9a-f]{40}(-[0-9]{1,5})?}. A regular expression would slow down listings. */
     private static boolean isStored(String text) {
         boolean isValid = text.length() >= DIGITS && text.length() != DIGITS + 1 && text.length() <= MAX_BYTES;
         for (int i = 0; isValid && i < text.length(); i++) {

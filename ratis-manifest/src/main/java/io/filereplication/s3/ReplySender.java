@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class ReplySender {
     private static final Logger LOG = LoggerFactory.getLogger(ReplySender.class);
-    /** The size of a piece while half of the budget is free. Each piece wakes two threads, which costs as much as copying 256 KiB. */
+    /** The size of a piece while half of the budget is free. Large, because each piece wakes two threads. */
     private static final int LARGE_PIECE_BYTES = 1 << 20;
     /** The size of a piece otherwise. A client must take this many bytes within the timeout. */
     private static final int PROGRESS_BYTES = 256 * 1024;

@@ -58,7 +58,7 @@ final class PullWorker {
 
     /**
      * Held while a batch creates its files, and while it syncs and renames them. The fsync of a new file also writes its directory if that
-     * has changed, so another batch that changes names meanwhile doubles the writes.
+     * has changed, so another batch that changes names meanwhile causes more writes.
      */
     private final Lock turn;
 
