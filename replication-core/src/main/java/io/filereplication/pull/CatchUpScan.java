@@ -19,6 +19,9 @@ import org.slf4j.LoggerFactory;
  * <p>A scan starts on request and periodically. It also starts soon after the queue was full, and some time after a failed pull was dropped
  * from memory. Requests during a scan are coalesced into one more scan.
  *
+ * <p>A scan that only looks for deferred files trusts the journal, as a registration does. Otherwise each burst would cost a stat of every
+ * published file, while the workers have nothing to do.
+ *
  * <p>Scans run as one serial task. Other threads may call the non-private methods at any time, also under the lock of the queue. Code under
  * the lock of this object therefore never calls the queue.
  */
@@ -44,6 +47,8 @@ final class CatchUpScan {
     private boolean requested;
     /** True if the requested scan replaces a running one. */
     private boolean restart;
+    /** True if the next scan has another reason than deferred files, or follows a scan that did not finish. */
+    private boolean checksDisk;
 
     private Scheduler.@Nullable Cancellable periodic;
     private Scheduler.@Nullable Cancellable repeat;
@@ -116,7 +121,7 @@ final class CatchUpScan {
         }
         Duration pause = jitter.apply(config.initialBackoff());
         Duration rest = Duration.ofNanos(restNanos);
-        soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::request);
+        soon = scheduler.schedule(rest.compareTo(pause) > 0 ? rest : pause, this::requestForDeferred);
     }
 
     /** Requests a scan after a pause, because a failed pull was dropped from memory or a scan was aborted. The pause grows each time. */
@@ -147,6 +152,14 @@ final class CatchUpScan {
     void request() {
         synchronized (this) {
             requested = true;
+            checksDisk = true;
+        }
+        task.request();
+    }
+
+    private void requestForDeferred() {
+        synchronized (this) {
+            requested = true;
         }
         task.request();
     }
@@ -159,6 +172,7 @@ final class CatchUpScan {
         synchronized (this) {
             requested = true;
             restart = true;
+            checksDisk = true;
         }
         task.request();
     }
@@ -217,7 +231,9 @@ final class CatchUpScan {
     private boolean shouldYield() {
         boolean stuck = pass.isStuck();
         synchronized (this) {
-            return restart || (requested && stuck);
+            boolean yields = restart || (requested && stuck);
+            checksDisk |= yields;
+            return yields;
         }
     }
 
@@ -225,6 +241,7 @@ final class CatchUpScan {
         pass.abandon();
         synchronized (this) {
             scanning = false;
+            checksDisk = true;
             requestLater();
             scheduleDeferred();
         }
@@ -242,10 +259,13 @@ final class CatchUpScan {
             task.requestIn(UNSETTLED_PAUSE);
             return false;
         }
+        boolean withDisk;
         synchronized (this) {
             if (!requested) {
                 return false;
             }
+            withDisk = checksDisk;
+            checksDisk = false;
             requested = false;
             restart = false;
             scanning = true;
@@ -257,7 +277,7 @@ final class CatchUpScan {
         }
         readiness.scanBegan();
         spentNanos = 0;
-        pass.begin();
+        pass.begin(withDisk);
         Progress last = progress;
         progress = new Progress(wallClock.millis(), last.completedAt(), last.scans());
         return true;

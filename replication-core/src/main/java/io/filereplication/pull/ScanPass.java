@@ -62,6 +62,7 @@ final class ScanPass {
     private final List<Search> searches = List.of(new Search(true), new Search(false));
 
     private Phase phase = Phase.IDLE;
+    private boolean checksDisk;
     private @Nullable FilePath cursor;
     private State difference = new State();
     private long comparison;
@@ -93,7 +94,9 @@ final class ScanPass {
         return manifest.isSettled();
     }
 
-    void begin() {
+    /** Begins a scan. Only one that {@code checksDisk} stats the published files; the others trust the journal. */
+    void begin(boolean checksDisk) {
+        this.checksDisk = checksDisk;
         forgetOutdated();
         counts = new Counts(0, 0);
         enter(Phase.COMPARING_HISTORIES);
@@ -326,6 +329,9 @@ final class ScanPass {
 
         /** Returns true if the file is on this node. A file that cannot be checked counts as missing, and its pull checks again. */
         private boolean isHere(FileEntry entry) {
+            if (!checksDisk && files.isPublished(entry)) {
+                return true;
+            }
             try {
                 return files.published(entry.path()) != null && files.lookUp(entry) == LocalFiles.Presence.HERE;
             } catch (StorageException e) {

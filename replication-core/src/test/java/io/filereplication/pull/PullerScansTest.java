@@ -48,6 +48,38 @@ class PullerScansTest {
         assertThat(node.count("deferred")).isEqualTo(10 * 42);
     }
 
+    @Test
+    void aBurstCostsNoStatOfThePublishedFiles() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        register(100);
+        node.advance(PAUSE);
+        List<String> calls = new ArrayList<>();
+        node.files.hook = calls::add;
+
+        register(20);
+        node.advance(PAUSE);
+
+        registered.forEach(node::assertHere);
+        assertThat(node.count("deferred")).isEqualTo(92 + 12);
+        assertThat(calls).filteredOn("lookUp"::equals).hasSize(20);
+    }
+
+    @Test
+    void aRequestedScanFindsADeletedFileAlsoIfItIsMergedWithOneForABurst() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        register(1);
+        node.run();
+        node.files.disk.remove(registered.get(0).path());
+
+        register(20);
+        node.puller.runCatchUp();
+        node.advance(PAUSE);
+
+        registered.forEach(node::assertHere);
+    }
+
     /** A scan is useless while the queue is full and pulls are paused. */
     @Test
     void whilePullingIsPausedNoScanFollowsAnother() {
