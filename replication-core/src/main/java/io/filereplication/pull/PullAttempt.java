@@ -126,8 +126,8 @@ final class PullAttempt {
 
     // Step 1: this node's disk.
 
-    /** Ends the attempt if the version is not needed or may be here. Otherwise opens the partial file. */
-    void begin() throws InterruptedException {
+    /** Ends the attempt if the version is not needed or may be here. Otherwise {@link #openPartial} is next. */
+    void lookUp() {
         FileEntry registered = context.manifest().get(entry.path());
         boolean isRegistered = registered != null && registered.version().equals(entry.version());
         if (!isRegistered && !context.isNeeded().test(entry)) {
@@ -140,8 +140,6 @@ final class PullAttempt {
                 end(Verdict.HERE, "it is here");
             } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.skipsPath) {
                 end(Verdict.VERIFY, "the content of the file at its path is unknown");
-            } else {
-                openPartial();
             }
         } catch (StorageException e) {
             diskFailed(e);

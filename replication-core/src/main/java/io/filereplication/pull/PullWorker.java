@@ -14,7 +14,9 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
@@ -61,6 +63,8 @@ final class PullWorker {
      * has changed, so another batch that changes names meanwhile causes more writes.
      */
     private final Lock turn;
+    /** The complete files of the batches that wait for their turn. */
+    private final Queue<PullAttempt> toKeep = new ConcurrentLinkedQueue<>();
 
     private final SerialTask verifying;
     private final SerialTask checkingMembers;
@@ -189,9 +193,11 @@ final class PullWorker {
     private void fetch(Deque<PullAttempt> open) throws InterruptedException {
         List<PullAttempt> complete = new ArrayList<>();
         try {
+            open.forEach(PullAttempt::lookUp);
+            concludeEnded(open, complete);
             inTurn(open.size(), () -> {
                 for (PullAttempt attempt : open) {
-                    attempt.begin();
+                    attempt.openPartial();
                 }
             });
             concludeEnded(open, complete);
@@ -300,8 +306,29 @@ final class PullWorker {
         }
     }
 
-    /** Turns complete files into kept files, passes them on, and empties the list. The files share their fsyncs and their switch. */
+    /**
+     * Turns complete files into kept files, passes them on, and empties the list. The batch that gets the turn does this for all waiting
+     * batches, because a disk completes more fsyncs per second if it gets many at once.
+     */
     private void keep(List<PullAttempt> complete) throws InterruptedException {
+        List<PullAttempt> own = List.copyOf(complete);
+        complete.clear();
+        if (own.size() < MIN_FILES_IN_TURN) {
+            keepTogether(own);
+            return;
+        }
+        toKeep.addAll(own);
+        inTurn(own.size(), () -> {
+            List<PullAttempt> all = new ArrayList<>();
+            for (PullAttempt attempt = toKeep.poll(); attempt != null; attempt = toKeep.poll()) {
+                all.add(attempt);
+            }
+            keepTogether(all);
+        });
+    }
+
+    /** The files share their fsyncs and their switch. */
+    private void keepTogether(List<PullAttempt> complete) throws InterruptedException {
         List<PullAttempt> wanted = new ArrayList<>(complete.size());
         for (PullAttempt attempt : complete) {
             if (attempt.pull.cancelled) {
@@ -310,15 +337,12 @@ final class PullWorker {
                 wanted.add(attempt);
             }
         }
-        complete.clear();
         if (wanted.isEmpty()) {
             return;
         }
-        List<Optional<StorageException>> failures = new ArrayList<>();
+        List<Optional<StorageException>> failures = List.of();
         try {
-            List<LocalFiles.Whole> whole =
-                    wanted.stream().map(PullAttempt::complete).toList();
-            inTurn(whole.size(), () -> failures.addAll(files.keep(whole)));
+            failures = files.keep(wanted.stream().map(PullAttempt::complete).toList());
         } catch (RuntimeException e) {
             log.error(LOG, "making files durable failed unexpectedly; will retry", e);
         } finally {

@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
+import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.disk.MemoryDisk;
@@ -28,8 +29,11 @@ import java.util.Random;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -83,7 +87,7 @@ class PullerThreadsTest {
     }
 
     /** A peer that has every file of zeros. */
-    private static final class ZerosFetcher implements Fetcher {
+    private static class ZerosFetcher implements Fetcher {
         @Override
         public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
             ScriptedFetcher ofThisThread = new ScriptedFetcher();
@@ -185,6 +189,64 @@ class PullerThreadsTest {
             assertThat(other.stats().get(PullNumber.IN_FLIGHT)).isZero();
             assertThat(other.stats().get(PullNumber.MISSING)).isEqualTo(1);
         }
+    }
+
+    @Test
+    void batchesThatWaitForTheDiskAreSyncedTogether() throws Exception {
+        int batches = 4;
+        Set<Thread> fetched = ConcurrentHashMap.newKeySet();
+        CountDownLatch allBegun = new CountDownLatch(batches);
+        Fetcher inStep = new ZerosFetcher() {
+            @Override
+            public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
+                allBegun.countDown();
+                allBegun.await();
+                List<FetchOutcome> outcomes = super.fetch(peer, items);
+                fetched.add(Thread.currentThread());
+                return outcomes;
+            }
+        };
+        FakeManifest news = new FakeManifest();
+        WatchedStore store = new WatchedStore(new MemoryDisk(), news, entry -> true, scheduler, InstantSource.system());
+        AtomicInteger keeps = new AtomicInteger();
+        store.hook = method -> {
+            Thread self = Thread.currentThread();
+            if (method.equals("keep") && keeps.incrementAndGet() == 1) {
+                await().atMost(Duration.ofSeconds(30))
+                        .until(() -> fetched.size() == batches
+                                && fetched.stream().allMatch(worker -> worker.equals(self) || awaitsTurn(worker)));
+            }
+        };
+        try (Puller busy = new Puller(
+                PullerConfig.defaults().selfNodeId(SELF).workers(batches).build(),
+                news,
+                store.files(),
+                new PullerPeers(inStep, (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
+                new PullerHost(
+                        CompletableFuture.completedFuture(null),
+                        FileEvents.NONE,
+                        Runnable::run,
+                        scheduler,
+                        InstantSource.system(),
+                        new Random(3)))) {
+            news.listener(busy);
+            busy.start();
+            await().atMost(Duration.ofSeconds(30)).until(busy::fullyCaughtUp);
+            busy.pause();
+            for (int i = 1; i <= 16 * batches; i++) {
+                news.register(FilePath.of("f" + i), new byte[i], A);
+            }
+            busy.resume();
+            for (FileEntry entry : news.all()) {
+                busy.awaitLocal(entry.path(), entry.contentLsn()).get();
+            }
+        }
+        assertThat(keeps.get()).isBetween(1, 2);
+    }
+
+    private static boolean awaitsTurn(Thread worker) {
+        return Stream.of(worker.getStackTrace())
+                .anyMatch(frame -> frame.getMethodName().equals("inTurn"));
     }
 
     /** A worker passes a pull on without the lock of the queue, while the apply thread may end the pull or give it to a change. */
