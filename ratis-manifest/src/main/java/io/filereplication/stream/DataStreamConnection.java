@@ -324,25 +324,35 @@ final class DataStreamConnection {
                 CompletableFuture<ReferenceCountedObject<DataStreamReply>> read, Duration timeout)
                 throws FetchException, ExecutionException, InterruptedException {
             long until = System.nanoTime() + timeout.toNanos();
-            while (true) {
-                try {
-                    return read.get(Math.min(until - System.nanoTime(), nanosUntilSilent()), TimeUnit.NANOSECONDS);
-                } catch (TimeoutException e) {
-                    if (isClosed()) {
-                        // When a connection closes, Ratis does not notify its other streams.
-                        throw new FetchException(
-                                FetchException.Kind.UNREACHABLE, "The connection " + name + " was closed", e);
-                    }
-                    if (nanosUntilSilent() <= 0) {
-                        // Ratis does not report a reset of the connection either.
-                        retire();
-                        long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - pendingNanos);
-                        throw new SilentPeerException("No data arrived on " + name + " for " + millis + " ms", e);
-                    }
-                    if (until - System.nanoTime() <= 0) {
-                        return null;
-                    }
+            while (!awaitDone(read, Math.min(until - System.nanoTime(), nanosUntilSilent()))) {
+                if (isClosed()) {
+                    // When a connection closes, Ratis does not notify its other streams.
+                    throw new FetchException(FetchException.Kind.UNREACHABLE, "The connection " + name + " was closed");
                 }
+                if (nanosUntilSilent() <= 0) {
+                    // Ratis does not report a reset of the connection either.
+                    retire();
+                    long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - pendingNanos);
+                    throw new SilentPeerException("No data arrived on " + name + " for " + millis + " ms");
+                }
+                if (until - System.nanoTime() <= 0) {
+                    return null;
+                }
+            }
+            return read.get();
+        }
+
+        /** Returns false after {@code nanos}. A poll without a wait creates no exception, because a striped fetch polls very often. */
+        private static boolean awaitDone(CompletableFuture<?> future, long nanos)
+                throws ExecutionException, InterruptedException {
+            if (nanos <= 0) {
+                return future.isDone();
+            }
+            try {
+                future.get(nanos, TimeUnit.NANOSECONDS);
+                return true;
+            } catch (TimeoutException e) {
+                return false;
             }
         }
 
@@ -354,17 +364,17 @@ final class DataStreamConnection {
         private @Nullable DataStreamInput awaitOpening(Duration timeout) throws FetchException, InterruptedException {
             long left = connectTimeout.toNanos() - (System.nanoTime() - startNanos);
             try {
-                opened = opening.get(Math.max(0, Math.min(left, timeout.toNanos())), TimeUnit.NANOSECONDS);
-                return opened;
-            } catch (TimeoutException e) {
+                if (awaitDone(opening, Math.min(left, timeout.toNanos()))) {
+                    opened = opening.get();
+                    return opened;
+                }
                 if (System.nanoTime() - startNanos < connectTimeout.toNanos()) {
                     return null;
                 }
                 retire();
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
-                        "No connection " + name + " at " + address() + " within " + connectTimeout.toMillis() + " ms",
-                        e);
+                        "No connection " + name + " at " + address() + " within " + connectTimeout.toMillis() + " ms");
             } catch (ExecutionException e) {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
