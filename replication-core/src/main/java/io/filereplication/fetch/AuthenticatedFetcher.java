@@ -114,7 +114,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
     }
 
-    /** Fetches from all peers of {@code stripes}. If none of them is left, {@code peer} alone gets the rest of the file. */
+    /** Fetches from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest of the file. */
     private void fetchStriped(NodeId peer, FileReception file, Routes.Stripes stripes, Waiting waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);

@@ -308,9 +308,11 @@ public final class Routes {
         private final Map<NodeId, Long> returns = new LinkedHashMap<>();
 
         private final Map<NodeId, Long> pauses = new HashMap<>();
+        private final NodeId first;
         private NodeId sender;
 
         private Stripes(NodeId first, List<NodeId> others) {
+            this.first = first;
             sender = first;
             shares.put(first, new Share());
             others.stream()
@@ -332,6 +334,11 @@ public final class Routes {
 
         void sends(NodeId peer) {
             sender = peer;
+        }
+
+        /** Returns true if all peers but the first are left out for good. */
+        boolean hasOnlyFirst() {
+            return returns.isEmpty() && shares.size() == 1 && shares.containsKey(first);
         }
 
         /** The window of the one file that may use the most memory: at least a chunk for each peer, and some for uneven arrivals. */
@@ -420,7 +427,7 @@ public final class Routes {
                 long least = absence == Absence.BRIEF ? SECOND / 4 : FIRST_PAUSE;
                 returns.put(
                         peer,
-                        now + pauses.merge(peer, least, (last, first) -> Math.max(first, Math.min(2 * last, MEMORY))));
+                        now + pauses.merge(peer, least, (last, min) -> Math.max(min, Math.min(2 * last, MEMORY))));
             }
         }
     }

@@ -25,7 +25,8 @@ import org.jspecify.annotations.Nullable;
  * Their chunks wait in the transport's buffers, and are verified and appended in the order of the file.
  *
  * <p>All requested ranges lie within a window that begins at the end of the partial file, which bounds the memory. A peer that fails in any
- * way is left out, and others send its ranges. The run ends when the file has an outcome, or when no peer is left.
+ * way is left out, and others send its ranges. The run ends when the file has an outcome, or when no peer is left. If only the first peer is
+ * left, the run ends after the ranges in flight, because a {@link FetchRun} needs less memory and does not poll.
  */
 final class StripedRun implements AutoCloseable {
     /** While the next chunk is awaited, the other responses are polled this often, to measure their peers. */
@@ -141,7 +142,9 @@ final class StripedRun implements AutoCloseable {
             }
             Long next = ranges.higherKey(at);
             long end = Math.min(at + rangeBytes, next == null ? size : next);
-            NodeId peer = end > limit && next == null ? null : stripes.assign(end - at, waiting.nanoTime());
+            // A gap is always filled, because the ranges behind it have been requested.
+            boolean isWanted = next != null || (end <= limit && !stripes.hasOnlyFirst());
+            NodeId peer = isWanted ? stripes.assign(end - at, waiting.nanoTime()) : null;
             if (peer == null) {
                 return;
             }

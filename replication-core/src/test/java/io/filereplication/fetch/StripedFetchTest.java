@@ -58,6 +58,21 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    void theFirstPeerSendsTheRestInAnOrdinaryFetchIfTheOthersLackTheFile() throws Exception {
+        FetchItem item = item(peer.hold("rare", 2, content), content, 0)
+                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+        List<Long> ahead = new ArrayList<>();
+        network.onAnswer(packets -> {
+            ahead.add(sentBy(peer) - item.offset());
+            return packets;
+        });
+
+        assertWhole(item);
+        assertThat(ahead).allMatch(bytes -> bytes <= 8 * MIB);
+        assertThat(sentBy(peer)).isEqualTo(content.length);
+    }
+
+    @Test
     void othersSendTheRangesOfAPeerThatStalls() throws Exception {
         changeFramesOf(
                 second, frame -> new Sent(frame.bytes(), Duration.ofHours(1).toNanos()));
