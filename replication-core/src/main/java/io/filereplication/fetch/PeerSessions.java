@@ -70,10 +70,26 @@ final class PeerSessions {
 
     /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
     ClientSession session(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
-        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         while (true) {
-            long wait;
-            synchronized (peer) {
+            ClientSession session = poll(server, waiting, config.acknowledgementTimeout());
+            if (session != null) {
+                return session;
+            }
+        }
+    }
+
+    /**
+     * Like {@link #session}, but waits at most for {@code timeout}, and returns null if the session is not open yet. The caller must then poll
+     * again or call {@link #abandon}. Meanwhile any worker may complete the handshake, so a caller that waits for its disk delays no other.
+     */
+    @Nullable
+    ClientSession poll(NodeId server, Waiting waiting, Duration timeout) throws FetchException, InterruptedException {
+        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
+        Hello hello;
+        long wait = 0;
+        synchronized (peer) {
+            hello = peer.takeUnattended();
+            if (hello == null) {
                 long now = waiting.nanoTime();
                 ClientSession session = usable(peer, now);
                 if (session != null && !(isDue(peer, session, now) && peer.mayRenew(now))) {
@@ -84,10 +100,23 @@ final class PeerSessions {
                     peer.begin(now);
                 }
             }
-            if (wait <= 0) {
-                return open(server, peer, waiting);
-            }
-            waiting.sleepSlice(wait);
+        }
+        if (wait <= 0) {
+            return open(server, peer, hello, waiting, timeout);
+        }
+        waiting.sleepSlice(Math.min(wait, timeout.toNanos()));
+        return null;
+    }
+
+    /** Ends the handshake with {@code server}, unless a worker is waiting for its response. */
+    void abandon(NodeId server) {
+        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
+        Hello hello;
+        synchronized (peer) {
+            hello = peer.takeUnattended();
+        }
+        if (hello != null) {
+            end(peer, hello, null, null);
         }
     }
 
@@ -163,12 +192,21 @@ final class PeerSessions {
         }
     }
 
-    /** Starts a handshake. If it fails, returns the old session if that is still usable. */
-    private ClientSession open(NodeId server, Peer peer, Waiting waiting) throws FetchException, InterruptedException {
+    /**
+     * Starts a handshake, or continues the one of {@code sent}. Returns null after {@code timeout}. If the handshake fails, returns the old
+     * session if that is still usable.
+     */
+    private @Nullable ClientSession open(
+            NodeId server, Peer peer, @Nullable Hello sent, Waiting waiting, Duration timeout)
+            throws FetchException, InterruptedException {
+        Hello hello = sent;
         ClientSession opened = null;
         FetchException failure = null;
+        boolean isPending = false;
         try {
-            opened = sayHello(server, waiting);
+            hello = hello == null ? sayHello(server, waiting) : hello;
+            opened = complete(server, hello, waiting, timeout);
+            isPending = opened == null;
             return opened;
         } catch (FetchException e) {
             if (e.kind() == FetchException.Kind.CANCELLED) {
@@ -178,9 +216,23 @@ final class PeerSessions {
             failure = e;
             return sessionBefore(server, peer, waiting.nanoTime(), e);
         } finally {
-            synchronized (peer) {
-                peer.end(opened, failure);
+            if (isPending) {
+                synchronized (peer) {
+                    peer.unattended = hello;
+                }
+            } else {
+                end(peer, hello, opened, failure);
             }
+        }
+    }
+
+    private static void end(
+            Peer peer, @Nullable Hello hello, @Nullable ClientSession opened, @Nullable FetchException failure) {
+        synchronized (peer) {
+            peer.end(opened, failure);
+        }
+        if (hello != null) {
+            hello.response().close();
         }
     }
 
@@ -201,22 +253,39 @@ final class PeerSessions {
         return before;
     }
 
-    private ClientSession sayHello(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
+    /** A handshake in flight, and the time at which it times out. */
+    private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {}
+
+    private Hello sayHello(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
-        try (PeerTransport.Response response =
-                transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout())) {
-            try (PeerTransport.Packet packet =
-                    waiting.next(response, config.acknowledgementTimeout().toNanos())) {
-                if (packet == null) {
-                    throw new SilentPeerException(
-                            server + " did not answer the handshake within " + config.acknowledgementTimeout());
-                }
-                return handshake.complete(joined(packet));
-            } catch (WireException e) {
-                reject(response, e);
-                throw Failures.broken(server, e);
+        PeerTransport.Response response =
+                transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout());
+        return new Hello(
+                handshake,
+                response,
+                waiting.nanoTime() + config.acknowledgementTimeout().toNanos());
+    }
+
+    /** Returns null if the response has not arrived within {@code timeout}. */
+    private @Nullable ClientSession complete(NodeId server, Hello hello, Waiting waiting, Duration timeout)
+            throws FetchException, InterruptedException {
+        long nanos = Math.min(timeout.toNanos(), hello.deadlineNanos() - waiting.nanoTime());
+        try (PeerTransport.Packet packet = nanos > 0
+                ? waiting.next(hello.response(), nanos)
+                : hello.response().next(Duration.ZERO)) {
+            if (packet != null) {
+                return hello.handshake().complete(joined(packet));
             }
+        } catch (WireException e) {
+            reject(hello.response(), e);
+            throw Failures.broken(server, e);
         }
+        if (waiting.nanoTime() - hello.deadlineNanos() >= 0) {
+            throw new SilentPeerException(
+                    server + " did not answer the handshake within " + config.acknowledgementTimeout());
+        }
+        waiting.check();
+        return null;
     }
 
     /** Joins the parts of a packet. An oversized packet is truncated, but stays too long to be accepted. */
@@ -242,6 +311,14 @@ final class PeerSessions {
         private boolean saidHello;
         private boolean awaitingResponse;
         private long helloNanos;
+        /** The handshake in flight, while no worker is waiting for its response. */
+        private @Nullable Hello unattended;
+
+        private @Nullable Hello takeUnattended() {
+            Hello hello = unattended;
+            unattended = null;
+            return hello;
+        }
 
         /** The time to wait before the next handshake. Throws the failure of the last handshake while that still applies. */
         private long nanosToNextHello(long now) throws FetchException {

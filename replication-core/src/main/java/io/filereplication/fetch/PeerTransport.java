@@ -27,7 +27,7 @@ public interface PeerTransport extends AutoCloseable {
     @Override
     void close();
 
-    /** The messages of one response. Used by one thread. */
+    /** The messages of one response. Used by one thread at a time. */
     interface Response extends AutoCloseable {
         /**
          * Returns the next message, or null if none arrived within {@code timeout}.

@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalDouble;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -361,16 +362,19 @@ public final class Routes {
                     shares.put(peer, new Share());
                 }
             }
-            double unknown = shares.values().stream()
+            OptionalDouble fastest = shares.values().stream()
                     .mapToDouble(share -> share.nanosPerByte)
                     .filter(measured -> measured > 0)
-                    .min()
-                    .orElse(1);
+                    .min();
             Map.Entry<NodeId, Share> best = null;
             double earliest = Double.MAX_VALUE;
             for (Map.Entry<NodeId, Share> each : shares.entrySet()) {
                 Share share = each.getValue();
-                double nanos = (share.owedBytes + bytes) * (share.nanosPerByte > 0 ? share.nanosPerByte : unknown);
+                double nanosPerByte = share.nanosPerByte > 0 ? share.nanosPerByte : fastest.orElse(1);
+                // The time that a peer has spent on its oldest range counts for it. Once the range is late, the time
+                // counts against it.
+                long spent = share.owedBytes > 0 && fastest.isPresent() ? now - share.sinceNanos : 0;
+                double nanos = share.owedBytes * nanosPerByte + Math.abs(bytes * nanosPerByte - spent);
                 if (nanos < earliest) {
                     earliest = nanos;
                     best = each;
@@ -384,6 +388,11 @@ public final class Routes {
             chosen.sinceNanos = chosen.owedBytes == 0 ? now : chosen.sinceNanos;
             chosen.owedBytes += bytes;
             return best.getKey();
+        }
+
+        /** Records that a request is sent to an idle peer. Its speed is measured from now, so a handshake does not count. */
+        void begins(NodeId peer, long now) {
+            Objects.requireNonNull(shares.get(peer)).sinceNanos = now;
         }
 
         /** Records that a complete range has arrived from {@code peer}. */

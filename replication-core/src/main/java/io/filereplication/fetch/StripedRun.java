@@ -22,7 +22,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Fetches the ranges of one large file from several peers at once, on the calling worker. Messages are authenticated when they arrive.
- * Their chunks wait in the transport's buffers, and are verified and appended in the order of the file.
+ * Their chunks wait in the transport's buffers, and are verified and appended in the order of the file. The handshakes are polled like the
+ * responses, so they overlap.
  *
  * <p>All requested ranges lie within a window that begins at the end of the partial file, which bounds the memory. A peer that fails in any
  * way is left out, and others send its ranges. The run ends when the file has an outcome, or when no peer is left. If only the first peer is
@@ -42,7 +43,7 @@ final class StripedRun implements AutoCloseable {
     private final long windowBytes;
     private final BiConsumer<NodeId, FetchException> onFailure;
 
-    /** The requested ranges that are not appended yet, by offset. */
+    /** The assigned ranges that are not appended yet, by offset. */
     private final NavigableMap<Long, Range> ranges = new TreeMap<>();
 
     /** {@code onFailure} is told about each peer that is left out, except for one that only disagrees about earlier bytes. */
@@ -67,15 +68,18 @@ final class StripedRun implements AutoCloseable {
         this.onFailure = onFailure;
     }
 
-    /** A request in flight, and the part of its response that has arrived. */
+    private record Request(ClientSession session, ResponseReader reader, PeerTransport.Response response) {}
+
+    /** A range that is assigned to a peer, and the part of its response that has arrived. */
     private final class Range {
         final NodeId peer;
         final long offset;
         final long length;
-        final ClientSession session;
-        final ResponseReader reader;
-        final PeerTransport.Response response;
-        final long sentNanos = waiting.nanoTime();
+        /** Limits the wait for the session. The window stands still meanwhile, so a silent peer gets less time than in a fetch of its own. */
+        final Waiting forSession;
+        /** Null until the session with the peer is open. */
+        @Nullable
+        Request request;
 
         final List<PeerTransport.Packet> packets = new ArrayList<>();
         final Deque<ResponseMessage.Frame> frames = new ArrayDeque<>();
@@ -83,26 +87,26 @@ final class StripedRun implements AutoCloseable {
         @Nullable
         Sha256 prefix;
 
-        long heardNanos = sentNanos;
-        long progressNanos = sentNanos;
+        long heardNanos;
+        long progressNanos;
         boolean isHeard;
         /** True after the last frame. The trailer is not awaited: it proves no more than the digests, and may queue behind other frames. */
         boolean hasArrived;
 
-        Range(NodeId peer, long offset, long length) throws FetchException, InterruptedException {
+        Range(NodeId peer, long offset, long length) {
             this.peer = peer;
             this.offset = offset;
             this.length = length;
-            // The other peers idle during a handshake, so a silent peer gets less time than in a fetch of its own.
-            this.session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
-            ClientSession.Request request = session.request(List.of(WantedRange.of(file.entry(), offset, length)));
-            this.reader = request.response();
-            this.response = transport.send(peer, Lane.BULK, request.message(), config.connectTimeout());
+            this.forSession = waiting.atMost(peer, config.silenceLimit());
         }
 
         void close() {
             packets.forEach(PeerTransport.Packet::close);
-            response.close();
+            if (request == null) {
+                sessions.abandon(peer);
+            } else {
+                request.response().close();
+            }
         }
     }
 
@@ -110,13 +114,16 @@ final class StripedRun implements AutoCloseable {
     void run() throws FetchException, InterruptedException {
         while (!file.isOver()) {
             waiting.check();
-            request();
+            assign();
             if (ranges.isEmpty()) {
                 return;
             }
             Range head = ranges.firstEntry().getValue();
             for (Range range : List.copyOf(ranges.values())) {
-                poll(range, range.equals(head) && head.frames.isEmpty() ? POLL : Duration.ZERO);
+                poll(range, Duration.ZERO);
+            }
+            if (head.frames.isEmpty()) {
+                poll(head, POLL);
             }
             if (isOpen(head)) {
                 advance(head);
@@ -128,16 +135,16 @@ final class StripedRun implements AutoCloseable {
         return range.equals(ranges.get(range.offset));
     }
 
-    /** Requests all ranges of the window that are not requested, the first one first. */
-    private void request() throws FetchException, InterruptedException {
+    /** Assigns all ranges of the window that have no peer, the first one first. */
+    private void assign() {
         long size = file.entry().sizeBytes();
         long rangeBytes = stripes.rangeBytes(windowBytes);
         long at = ranges.isEmpty() ? file.position() : Math.min(file.position(), ranges.firstKey());
         long limit = at + windowBytes;
         while (at < size) {
-            Range requested = ranges.get(at);
-            if (requested != null) {
-                at += requested.length;
+            Range assigned = ranges.get(at);
+            if (assigned != null) {
+                at += assigned.length;
                 continue;
             }
             Long next = ranges.higherKey(at);
@@ -148,27 +155,60 @@ final class StripedRun implements AutoCloseable {
             if (peer == null) {
                 return;
             }
-            try {
-                ranges.put(at, new Range(peer, at, end - at));
-            } catch (FetchException e) {
-                fail(peer, e);
-                request(); // the peer's earlier ranges are missing too
+            ranges.put(at, new Range(peer, at, end - at));
+        }
+    }
+
+    /** Sends the request of the range if it is not sent yet, and otherwise reads its response. Waits up to {@code timeout}. */
+    private void poll(Range range, Duration timeout) throws FetchException, InterruptedException {
+        if (range.request != null) {
+            receive(range, range.request, timeout);
+        } else if (isOpen(range) && isNextOfItsPeer(range)) {
+            send(range, timeout);
+        }
+    }
+
+    /** A peer gets its requests in the order of the file, because the window waits for the earliest range. */
+    private boolean isNextOfItsPeer(Range range) {
+        return ranges.headMap(range.offset).values().stream()
+                .noneMatch(earlier -> earlier.peer.equals(range.peer) && earlier.request == null);
+    }
+
+    /** Sends the request if the session opens within {@code timeout}. */
+    private void send(Range range, Duration timeout) throws FetchException, InterruptedException {
+        try {
+            ClientSession session = sessions.poll(range.peer, range.forSession, timeout);
+            if (session == null) {
                 return;
             }
+            if (ranges.values().stream()
+                    .noneMatch(other -> other.peer.equals(range.peer) && other.request != null && !other.hasArrived)) {
+                stripes.begins(range.peer, waiting.nanoTime());
+            }
+            ClientSession.Request request =
+                    session.request(List.of(WantedRange.of(file.entry(), range.offset, range.length)));
+            range.request = new Request(
+                    session,
+                    request.response(),
+                    transport.send(range.peer, Lane.BULK, request.message(), config.connectTimeout()));
+            range.heardNanos = waiting.nanoTime();
+            range.progressNanos = range.heardNanos;
+        } catch (FetchException e) {
+            fail(range.peer, e);
         }
     }
 
     /** Takes the packets that have arrived, and waits up to {@code timeout} for the first one. */
-    private void poll(Range range, Duration timeout) throws FetchException, InterruptedException {
+    private void receive(Range range, Request request, Duration timeout) throws FetchException, InterruptedException {
         try {
             for (Duration wait = timeout; isOpen(range) && !range.hasArrived; wait = Duration.ZERO) {
-                PeerTransport.Packet packet = range.response.next(wait);
-                if (packet == null || !take(range, packet)) {
+                PeerTransport.Packet packet = request.response().next(wait);
+                if (packet == null || !take(range, request.reader(), packet)) {
                     return;
                 }
             }
         } catch (WireException e) {
-            sessions.failed(range.peer, range.session, range.response, e);
+            sessions.failed(range.peer, request.session(), request.response(), e);
             if (e.kind() == WireException.Kind.SESSION_REJECTED) {
                 leaveOut(range.peer, Absence.BRIEF); // it has restarted, which is no failure of authentication
             } else {
@@ -176,19 +216,20 @@ final class StripedRun implements AutoCloseable {
             }
         } catch (FetchException e) {
             if (e instanceof SilentPeerException && !range.isHeard) {
-                sessions.doubt(range.peer, range.session);
+                sessions.doubt(range.peer, request.session());
             }
             fail(range.peer, e);
         }
     }
 
     /** Reads the messages of a packet, and keeps the packet if it has chunks. Returns false if it had only waits. */
-    private boolean take(Range range, PeerTransport.Packet packet) throws FetchException, WireException {
+    private boolean take(Range range, ResponseReader reader, PeerTransport.Packet packet)
+            throws FetchException, WireException {
         int framesBefore = range.frames.size();
         boolean isProgress = false;
         try {
             for (PacketReader messages = new PacketReader(packet.buffers()); messages.hasNext(); ) {
-                ResponseMessage message = range.reader.next(messages);
+                ResponseMessage message = reader.next(messages);
                 isProgress |= !(message instanceof ResponseMessage.Wait);
                 if (message instanceof ResponseMessage.Acknowledged acknowledged) {
                     range.prefix = acknowledged.prefix();
@@ -222,7 +263,9 @@ final class StripedRun implements AutoCloseable {
     private void advance(Range head) throws FetchException, InterruptedException {
         ResponseMessage.Frame frame = head.frames.poll();
         if (frame == null) {
-            checkTime(head);
+            if (head.request != null) {
+                checkTime(head, head.request.session());
+            }
         } else if (frame.offset() == head.offset && !file.continues(head.prefix)) {
             // This peer or an earlier one is wrong. The comparison with the manifest tells in the end.
             leaveOut(head.peer, Absence.FINAL);
@@ -237,14 +280,14 @@ final class StripedRun implements AutoCloseable {
         }
     }
 
-    private void checkTime(Range head) throws FetchException {
+    private void checkTime(Range head, ClientSession session) throws FetchException {
         long now = waiting.nanoTime();
         Duration silence = head.isHeard
                 ? Duration.ofNanos(sessions.silenceLimit(head.peer).nanos(now))
                 : config.acknowledgementTimeout();
         if (now - head.heardNanos >= silence.toNanos()) {
             if (!head.isHeard) {
-                sessions.doubt(head.peer, head.session);
+                sessions.doubt(head.peer, session);
             }
             fail(head.peer, new SilentPeerException(head.peer + " was silent for " + silence));
         } else if (now - head.progressNanos >= config.progressTimeout().toNanos()) {

@@ -61,7 +61,9 @@ final class Waiting {
     /** Sleeps for {@code nanos} or for one slice, whichever is shorter. */
     void sleepSlice(long nanos) throws FetchException, InterruptedException {
         check();
-        scheduler.sleep(Duration.ofNanos(Math.min(nanos, SLICE.toNanos())));
+        if (nanos > 0) {
+            scheduler.sleep(Duration.ofNanos(Math.min(nanos, SLICE.toNanos())));
+        }
     }
 
     void sleep(Duration duration) throws FetchException, InterruptedException {

@@ -4,16 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
+import io.filereplication.log.NodeLog;
 import io.filereplication.loopback.MemoryTransport.Sent;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.wire.ClientSession;
+import io.filereplication.wire.Credentials;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Random;
 import java.util.Set;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
@@ -83,6 +87,51 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    void peersThatDoNotAnswerTheHandshakeAreAwaitedTogether() throws Exception {
+        silenceAllButTheFirstPeer();
+        long begun = scheduler.nanoTime();
+
+        assertWhole(striped(0));
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun))
+                .isLessThan(FetchConfig.defaults().silenceLimit().plusSeconds(1));
+        assertThat(List.of(second.id, third.id))
+                .allMatch(id -> health.condition(id) == PeerHealth.Condition.UNREACHABLE);
+    }
+
+    @Test
+    void aCancelledFetchEndsItsHandshakesAndBlamesNobody() throws Exception {
+        silenceAllButTheFirstPeer();
+        FetchItem plain = item(entry, content, 0);
+        FetchItem item = new FetchItem(entry, plain.destination(), plain.hasher(), () -> plain.offset() > 0)
+                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+
+        assertFailed(fetch(item), FetchException.Kind.CANCELLED, MIB);
+        assertThat(network.unread()).isZero();
+        assertThat(health.condition(second.id)).isEqualTo(PeerHealth.Condition.WELL);
+    }
+
+    @Test
+    void anotherWorkerCompletesAHandshakeThatIsNotPolled() throws Exception {
+        network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 1_000_000)));
+        Credentials credentials = ServingNode.credentials(ME);
+        PeerSessions sessions = new PeerSessions(
+                credentials,
+                network,
+                FetchConfig.defaults(),
+                new Random(1),
+                NodeLog.of(ME, credentials.group(), scheduler));
+        assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
+                .isNull();
+
+        ClientSession session =
+                sessions.session(PEER, new Waiting(scheduler, () -> false).atMost(PEER, Duration.ofSeconds(1)));
+
+        assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
+                .isSameAs(session);
+        assertThat(network.sentRequests()).isOne();
+    }
+
+    @Test
     void badBytesAreBlamedOnTheirSender() throws Exception {
         changeFramesOf(second, frame -> {
             frame.bytes()[frame.bytes().length - 1] ^= 1;
@@ -119,11 +168,37 @@ final class StripedFetchTest extends FetchFixture {
         assertThat(ranges).isEqualTo(Map.of(PEER, 4, second.id, 8));
     }
 
-    private void changeFramesOf(ServingNode node, UnaryOperator<Sent> change) {
+    @Test
+    void aRangeGoesToThePeerThatIsNearlyDoneAndNotToOneThatHasJustBegunOrIsLate() {
+        long rangeNanos = 100_000_000;
+        Routes.Stripes stripes =
+                Objects.requireNonNull(Routes.Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
+        assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0), stripes.assign(MIB, 0)))
+                .containsExactly(PEER, second.id, third.id);
+        stripes.begins(PEER, 2 * rangeNanos);
+        stripes.begins(third.id, 2 * rangeNanos);
+        stripes.arrived(PEER, MIB, 3 * rangeNanos);
+        assertThat(stripes.assign(MIB, 3 * rangeNanos)).isEqualTo(PEER);
+
+        assertThat(stripes.assign(MIB, 3 * rangeNanos)).isEqualTo(third.id);
+    }
+
+    private void silenceAllButTheFirstPeer() {
+        noteAnswersOfTheFirstPeer();
+        network.onAnswer(packets -> answering.equals(PEER)
+                ? packets
+                : List.of(new Sent(new byte[0], Duration.ofHours(1).toNanos())));
+    }
+
+    private void noteAnswersOfTheFirstPeer() {
         network.connect(PEER, (request, out) -> {
             answering = PEER;
             peer.server().serve(request, out);
         });
+    }
+
+    private void changeFramesOf(ServingNode node, UnaryOperator<Sent> change) {
+        noteAnswersOfTheFirstPeer();
         network.onAnswer(packets -> packets.stream()
                 .map(packet -> answering.equals(node.id) && packet.bytes().length > MIB ? change.apply(packet) : packet)
                 .toList());
