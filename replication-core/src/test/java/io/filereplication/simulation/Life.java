@@ -435,28 +435,39 @@ final class Life {
     void registerTree(List<PendingFile> tree, long proposalNanos) {
         int[] open = {tree.size()};
         Signal ended = new Signal();
-        WriteQuorum quorum = Objects.requireNonNull(holders);
-        Set<NodeId> voters = voters();
         for (PendingFile file : tree) {
-            FileToHold toHold = new FileToHold(file.path(), file.sha256(), file.sizeBytes(), Attributes.NONE);
-            var unused = quorum.holdInBulk(List.of(toHold), world.copies())
-                    .whenComplete((round, failure) -> kernel.spawn(process, "register", () -> {
-                        if (failure != null) {
-                            world.checks().violated(node, String.valueOf(failure.getMessage()));
-                        } else {
-                            Instant createdAt = Instant.ofEpochMilli(node.wallClockMillis());
-                            Proposal proposal =
-                                    Proposal.of(world, proposalNanos, () -> commit(file, round, voters, createdAt));
-                            boolean unusedToo = proposal.await(() -> closing) && isApplied(proposal.entry());
-                        }
-                        letGo(file);
-                        open[0]--;
-                        kernel.signal(ended);
-                    }));
+            registerInBulk(file, proposalNanos, () -> {
+                letGo(file);
+                open[0]--;
+                kernel.signal(ended);
+            });
         }
         while (open[0] > 0) {
             kernel.await(ended, -1);
         }
+    }
+
+    /** Begins again if the round ends before the commit, as a node's client does. */
+    private void registerInBulk(PendingFile file, long proposalNanos, Runnable onEnd) {
+        Set<NodeId> voters = voters();
+        FileToHold toHold = new FileToHold(file.path(), file.sha256(), file.sizeBytes(), Attributes.NONE);
+        var unused = Objects.requireNonNull(holders)
+                .holdInBulk(List.of(toHold), world.copies())
+                .whenComplete((round, failure) -> kernel.spawn(process, "register", () -> {
+                    if (failure != null) {
+                        world.checks().violated(node, String.valueOf(failure.getMessage()));
+                        onEnd.run();
+                        return;
+                    }
+                    Instant createdAt = Instant.ofEpochMilli(node.wallClockMillis());
+                    Proposal proposal = Proposal.of(world, proposalNanos, () -> commit(file, round, voters, createdAt));
+                    boolean isApplied = proposal.await(() -> closing) && isApplied(proposal.entry());
+                    if (isApplied && proposal.entry() == null && manifest.round() > round) {
+                        registerInBulk(file, proposalNanos, onEnd);
+                    } else {
+                        onEnd.run();
+                    }
+                }));
     }
 
     /** Sends the recipe of {@code content} to the members, and then puts the content. Blocks. */
