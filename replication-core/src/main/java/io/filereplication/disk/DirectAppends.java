@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
  * previous one has succeeded, so the file never has a hole.
  */
 final class DirectAppends {
-    /** The first bytes of each file, up to this offset, go through the page cache, so that small files can be read back from memory. */
-    static final long FIRST_POSITION = 4L << 20;
+    /** By default, the first bytes of a file go through the page cache, so that a new file of a few MiB can be read back from memory. */
+    static final long CACHED_BYTES = 4L << 20;
     /** Maximum number of files in this JVM that use direct I/O concurrently. Further files use the page cache. */
     static final int MAX_FILES = 4;
 
@@ -72,9 +72,9 @@ final class DirectAppends {
         return DIRECT != null && (fileSystemType.equals("ext4") || fileSystemType.equals("xfs"));
     }
 
-    /** Returns true if the write of {@code bytes} at {@code position} is a full chunk that should bypass the page cache. */
+    /** Returns true if the write of {@code bytes} at {@code position} is a full chunk, which can bypass the page cache. */
     static boolean isFor(long position, long bytes) {
-        return position >= FIRST_POSITION && position % CHUNK_BYTES == 0 && bytes == CHUNK_BYTES;
+        return position % CHUNK_BYTES == 0 && bytes == CHUNK_BYTES;
     }
 
     /**

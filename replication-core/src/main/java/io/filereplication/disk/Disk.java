@@ -184,6 +184,9 @@ public interface Disk extends AutoCloseable {
             }
         }
 
+        /** A hint that nobody will read the file soon, so {@link #append} need not leave its first chunks in the page cache. */
+        default void bypassCache() {}
+
         /** Truncates the file to {@code length} bytes. */
         void truncate(long length) throws StorageException;
 

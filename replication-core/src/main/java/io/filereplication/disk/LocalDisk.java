@@ -715,6 +715,8 @@ public final class LocalDisk implements Disk {
         private @Nullable DirectAppends direct;
 
         private boolean mayBeDirect = DirectAppends.isUsefulOn(store.type());
+        /** The bytes before this offset go through the page cache. */
+        private long cachedBytes = DirectAppends.CACHED_BYTES;
 
         LocalWriter(String name, Path path, FileChannel channel, long length) {
             this.name = name;
@@ -773,10 +775,15 @@ public final class LocalDisk implements Disk {
             }
         }
 
+        @Override
+        public void bypassCache() {
+            cachedBytes = 0;
+        }
+
         /** Returns false if these bytes must go through the page cache. */
         private boolean appendedDirectly(ByteBuffer... parts) throws StorageException {
             long bytes = PartialFile.remaining(parts);
-            if (!mayBeDirect || !DirectAppends.isFor(length, bytes) || !channel.isOpen()) {
+            if (!mayBeDirect || length < cachedBytes || !DirectAppends.isFor(length, bytes) || !channel.isOpen()) {
                 return false;
             }
             try {

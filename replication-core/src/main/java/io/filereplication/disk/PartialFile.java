@@ -34,6 +34,9 @@ public interface PartialFile extends AutoCloseable {
     /** Appends all remaining bytes of {@code parts}. */
     void append(ByteBuffer... parts) throws StorageException;
 
+    /** See {@link Disk.Writer#bypassCache}. */
+    default void bypassCache() {}
+
     /** The number of remaining bytes in {@code parts}. */
     static long remaining(ByteBuffer... parts) {
         long bytes = 0;

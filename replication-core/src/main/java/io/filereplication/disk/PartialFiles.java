@@ -127,6 +127,11 @@ public final class PartialFiles {
         }
 
         @Override
+        public void bypassCache() {
+            out().bypassCache();
+        }
+
+        @Override
         public Arrival relay(Predicate<NodeId> isFor) {
             Arrival offered = new Arrival(disk, path, entry.sizeBytes(), isFor);
             arrival = offered;

@@ -102,6 +102,11 @@ public final class Writeback {
             syncIfDue();
         }
 
+        @Override
+        public void bypassCache() {
+            out.bypassCache();
+        }
+
         private void syncIfDue() {
             if (unsyncedBytes >= syncBytes && isBusy.compareAndSet(false, true)) {
                 unsyncedBytes = 0;

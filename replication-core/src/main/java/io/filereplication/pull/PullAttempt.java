@@ -153,6 +153,9 @@ final class PullAttempt {
             file = new ResumableFile(partial);
             PrefixDigests known = partial.digests();
             if (known == null) {
+                if (pull.isCatchingUp() && pull.occasion != Pull.Occasion.VIEW) {
+                    partial.bypassCache();
+                }
                 offerToLaterMembers(partial);
                 resume();
             } else {

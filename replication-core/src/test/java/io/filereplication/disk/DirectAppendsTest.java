@@ -7,9 +7,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.StorageException;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -118,6 +120,26 @@ final class DirectAppendsTest {
         DirectAppends again = DirectAppends.open(root.resolve("file0"), 0);
         assertThat(again).isNotNull();
         again.finish();
+    }
+
+    @Test
+    void theFirstChunksBypassThePageCacheOnlyOnRequest() throws Exception {
+        try (Disk.Writer cached = disk.write("cached");
+                Disk.Writer direct = new Writeback(disk, new ManualScheduler()).write("direct")) {
+            direct.bypassCache();
+            appendChunks(cached, 0, 2);
+            appendChunks(direct, 0, 2);
+            direct.sync();
+        }
+        assertThat(isInPageCache("cached")).isTrue();
+        assertThat(isInPageCache("direct")).isFalse();
+        assertFileHas("direct", Arrays.copyOf(CONTENT, 2 * CHUNK_BYTES));
+    }
+
+    private boolean isInPageCache(String name) throws IOException {
+        try (FileChannel file = FileChannel.open(root.resolve(name))) {
+            return file.map(FileChannel.MapMode.READ_ONLY, 0, file.size()).isLoaded();
+        }
     }
 
     /** Opens a sparse file that has room for one more chunk. */
