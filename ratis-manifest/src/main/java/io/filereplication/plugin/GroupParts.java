@@ -18,6 +18,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.status.JoinReply;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.Store;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.upgrade.LeaderDuties;
@@ -83,7 +84,8 @@ final class GroupParts implements AutoCloseable {
         GroupId id = RaftIds.groupId(settings.group());
         PullLatencies latencies = new PullLatencies();
         PullerConfig pull = host.node().settings().pull(id, settings.filter(), latencies);
-        context = new GroupContext(host.node(), host.server(), settings, closer, pull.threads());
+        int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
+        context = new GroupContext(host.node(), host.server(), settings, closer, threads);
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(id, new Observer(onRemoved)) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();

@@ -129,7 +129,7 @@ final class Receiver {
             files.forEach(file -> all.add(new Keeping(file)));
             // All fsyncs come first. An fsync of a new file also writes its directory, which each rename would make
             // dirty again.
-            parts.host().scheduler().forEach(all, Keeping::sync);
+            parts.host().scheduler().forEach(all, Store.SYNC_THREADS, Keeping::sync);
             all.forEach(Keeping::keep);
             return all.stream().map(file -> file.failure).toList();
         } finally {

@@ -59,6 +59,9 @@ public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
     public static final int MAX_PUTS = 16_384;
 
+    /** Received files are fsynced on up to this many threads of the scheduler. */
+    public static final int SYNC_THREADS = 32;
+
     /** A log line names at most this many files. */
     private static final int MAX_NAMED = 10;
 

@@ -56,14 +56,22 @@ public interface Scheduler extends Ticker, AutoCloseable {
         return new ReentrantLock(true);
     }
 
+    /** The default number of threads in {@link #forEach}. Steps that also compute would delay Raft's threads if there were more. */
+    int LOOP_THREADS = 16;
+
+    /** Like {@link #forEach(List, int, Consumer)} with {@link #LOOP_THREADS}. */
+    default <T> void forEach(List<T> items, Consumer<T> step) {
+        forEach(items, LOOP_THREADS, step);
+    }
+
     /**
      * Runs {@code step} for each item and returns when all have ended. Meant for steps that block, for example on a
-     * disk. In production, idle workers run some steps in parallel.
+     * disk. In production, idle workers run some steps in parallel, on at most {@code maxThreads} threads with the caller's.
      *
      * <p>If a step throws, no further step begins and this method throws the exception. An interrupt does not stop the loop;
      * the thread's interrupt flag is still set on return.
      */
-    default <T> void forEach(List<T> items, Consumer<T> step) {
+    default <T> void forEach(List<T> items, int maxThreads, Consumer<T> step) {
         items.forEach(step);
     }
 

@@ -13,8 +13,6 @@ import org.jspecify.annotations.Nullable;
  * only after slow steps, because waking a thread costs more than an fsync in memory.
  */
 final class SharedLoop<T> {
-    /** Maximum number of threads in the loop, including the caller. */
-    static final int MAX_THREADS = 16;
     /** A step that takes at least this long makes the loop request more threads. */
     static final long SLOW_NANOS = TimeUnit.MICROSECONDS.toNanos(200);
 
@@ -27,24 +25,26 @@ final class SharedLoop<T> {
     private final List<T> items;
     private final Consumer<T> step;
     private final Scheduler scheduler;
+    private final int maxThreads;
     // Guarded by this.
     private int next;
     private int taking;
     private boolean shared;
     private @Nullable RuntimeException failure;
 
-    private SharedLoop(List<T> items, Consumer<T> step, Scheduler scheduler) {
+    private SharedLoop(List<T> items, Consumer<T> step, Scheduler scheduler, int maxThreads) {
         this.items = items;
         this.step = step;
         this.scheduler = scheduler;
+        this.maxThreads = maxThreads;
     }
 
     /**
      * Returns when {@code step} has ended for every item. If a step throws, no further step begins, and the exception is thrown
      * here after the running steps have ended. An interrupt does not end the wait; the interrupt flag is still set on return.
      */
-    static <T> void run(List<T> items, Scheduler scheduler, Consumer<T> step) {
-        SharedLoop<T> loop = new SharedLoop<>(items, step, scheduler);
+    static <T> void run(List<T> items, Scheduler scheduler, int maxThreads, Consumer<T> step) {
+        SharedLoop<T> loop = new SharedLoop<>(items, step, scheduler, maxThreads);
         loop.take();
         loop.awaitOthers();
     }
@@ -82,7 +82,7 @@ final class SharedLoop<T> {
             shared = true;
         }
         boolean mayBeIdle = true; // false when too many tasks are waiting
-        for (int i = 0; i < Math.min(left, MAX_THREADS - 1) && mayBeIdle; i++) {
+        for (int i = 0; i < Math.min(left, maxThreads - 1) && mayBeIdle; i++) {
             mayBeIdle = scheduler.tryExecute(this::take);
         }
     }

@@ -152,8 +152,8 @@ public final class SharedThreads {
         }
 
         @Override
-        public <T> void forEach(List<T> items, Consumer<T> step) {
-            SharedLoop.run(items, this, step);
+        public <T> void forEach(List<T> items, int maxThreads, Consumer<T> step) {
+            SharedLoop.run(items, this, maxThreads, step);
         }
 
         @Override

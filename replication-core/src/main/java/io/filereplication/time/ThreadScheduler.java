@@ -68,8 +68,8 @@ public final class ThreadScheduler implements Scheduler {
     }
 
     @Override
-    public <T> void forEach(List<T> items, Consumer<T> step) {
-        SharedLoop.run(items, this, step);
+    public <T> void forEach(List<T> items, int maxThreads, Consumer<T> step) {
+        SharedLoop.run(items, this, maxThreads, step);
     }
 
     @Override

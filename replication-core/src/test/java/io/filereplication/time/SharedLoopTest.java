@@ -20,7 +20,7 @@ class SharedLoopTest {
 
     @Test
     void asksNobodyWhileStepsAreFast() {
-        SharedLoop.run(List.of(1, 2, 3), scheduler, done::add);
+        SharedLoop.run(List.of(1, 2, 3), scheduler, Scheduler.LOOP_THREADS, done::add);
         assertThat(done).containsExactly(1, 2, 3);
         assertThat(scheduler.pending()).isZero();
     }
@@ -28,7 +28,7 @@ class SharedLoopTest {
     @Test
     void oneSlowStepAmongFastOnesAsksNobodyButThreeDo() {
         List<Integer> asked = new ArrayList<>();
-        SharedLoop.run(List.of(0, 0, 0, 1, 0, 1, 1, 1, 0), scheduler, slow -> {
+        SharedLoop.run(List.of(0, 0, 0, 1, 0, 1, 1, 1, 0), scheduler, Scheduler.LOOP_THREADS, slow -> {
             asked.add(scheduler.pending());
             if (slow == 1) {
                 scheduler.advance(SLOW);
@@ -41,7 +41,7 @@ class SharedLoopTest {
     @Test
     void doesEverythingItselfWhenNobodyIsIdle() {
         SlowTicker busy = new SlowTicker();
-        SharedLoop.run(List.of(1, 2, 3), busy, done::add);
+        SharedLoop.run(List.of(1, 2, 3), busy, Scheduler.LOOP_THREADS, done::add);
         assertThat(done).containsExactly(1, 2, 3);
         assertThat(busy.pending()).isEqualTo(2);
 
@@ -52,7 +52,7 @@ class SharedLoopTest {
     /** Every step is slow, and the tasks of the scheduler run inside the first step. */
     @Test
     void doesEachStepOnceWhoeverDoesIt() {
-        SharedLoop.run(List.of(1, 2, 3, 4, 5), scheduler, item -> {
+        SharedLoop.run(List.of(1, 2, 3, 4, 5), scheduler, Scheduler.LOOP_THREADS, item -> {
             scheduler.advance(SLOW);
             done.add(item);
         });
@@ -63,7 +63,7 @@ class SharedLoopTest {
     @Test
     void beginsNoStepAfterOneHasFailed() {
         SlowTicker busy = new SlowTicker();
-        assertThatThrownBy(() -> SharedLoop.run(List.of(1, 2, 3, 4), busy, item -> {
+        assertThatThrownBy(() -> SharedLoop.run(List.of(1, 2, 3, 4), busy, Scheduler.LOOP_THREADS, item -> {
                     if (item == 2) {
                         throw new IllegalStateException("two");
                     }
@@ -80,7 +80,7 @@ class SharedLoopTest {
         CountDownLatch both = new CountDownLatch(2);
         AtomicInteger together = new AtomicInteger();
         try (ThreadScheduler threads = new ThreadScheduler("shared-loop", 2)) {
-            SharedLoop.run(List.of(0, 1, 2), threads, item -> {
+            SharedLoop.run(List.of(0, 1, 2), threads, Scheduler.LOOP_THREADS, item -> {
                 long begun = System.nanoTime();
                 while (item == 0 && System.nanoTime() - begun < SharedLoop.SLOW_NANOS) {
                     Thread.onSpinWait();
