@@ -115,6 +115,12 @@ final class CatchUpScan {
         scheduleDeferred();
     }
 
+    /** Like {@link #requestSoon}, for a file that the journal may still list although another program has changed or deleted it. */
+    synchronized void requestSoonWithDisk() {
+        checksDisk = true;
+        requestSoon();
+    }
+
     private void scheduleDeferred() {
         if (closed || !deferred || scanning || soon != null) {
             return;

@@ -391,7 +391,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
         if (queue.offer(entry, Occasion.DOUBT) == PullQueue.Offer.FULL) {
             counters.add(PullNumber.DEFERRED);
-            scan.requestSoon();
+            scan.requestSoonWithDisk();
         } else {
             worker.wakeToVerify();
         }

@@ -80,6 +80,21 @@ class PullerScansTest {
         registered.forEach(node::assertHere);
     }
 
+    @Test
+    void aDeletedFileThatAReaderNeedsWhileTheQueueIsFullIsFetchedAgain() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        register(1);
+        node.run();
+        node.files.disk.remove(registered.get(0).path());
+
+        register(20);
+        node.puller.verifySoon(registered.get(0));
+        node.advance(PAUSE);
+
+        registered.forEach(node::assertHere);
+    }
+
     /** A scan is useless while the queue is full and pulls are paused. */
     @Test
     void whilePullingIsPausedNoScanFollowsAnother() {
