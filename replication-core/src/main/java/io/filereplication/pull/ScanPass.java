@@ -329,7 +329,8 @@ final class ScanPass {
 
         /** Returns true if the file is on this node. A file that cannot be checked counts as missing, and its pull checks again. */
         private boolean isHere(FileEntry entry) {
-            if (!checksDisk && files.isPublished(entry)) {
+            // A pull of a published file means that a reader or a peer doubts the journal.
+            if (!checksDisk && files.isPublished(entry) && queue.find(entry) == null) {
                 return true;
             }
             try {

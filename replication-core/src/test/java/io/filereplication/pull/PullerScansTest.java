@@ -95,6 +95,30 @@ class PullerScansTest {
         registered.forEach(node::assertHere);
     }
 
+    @Test
+    void aScanForABurstDoesNotEndTheCheckOfADeletedFile() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        register(2);
+        node.run();
+        register(20);
+        node.run();
+        node.files.disk.remove(registered.get(1).path());
+        node.files.hook = method -> {
+            if (method.equals("verify")) {
+                node.files.hook = later -> {};
+                node.puller.verifySoon(registered.get(1));
+                node.advance(PAUSE); // the scan runs while the other file is hashed
+            }
+        };
+
+        node.puller.verifySoon(registered.get(0));
+        node.run();
+        node.advance(PAUSE);
+
+        registered.forEach(node::assertHere);
+    }
+
     /** A scan is useless while the queue is full and pulls are paused. */
     @Test
     void whilePullingIsPausedNoScanFollowsAnother() {
