@@ -331,10 +331,14 @@ final class PullWorker {
     private void keepTogether(List<PullAttempt> complete) throws InterruptedException {
         List<PullAttempt> wanted = new ArrayList<>(complete.size());
         for (PullAttempt attempt : complete) {
-            if (attempt.pull.cancelled) {
-                stopped(attempt);
-            } else {
+            if (!attempt.pull.cancelled) {
                 wanted.add(attempt);
+                continue;
+            }
+            try {
+                stopped(attempt);
+            } catch (RuntimeException e) { // no other worker still has the remaining files
+                log.error(LOG, "a step after an attempt at {} failed", attempt.pull.entry.version(), e);
             }
         }
         if (wanted.isEmpty()) {

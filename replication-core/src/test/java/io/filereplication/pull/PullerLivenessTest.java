@@ -368,6 +368,29 @@ class PullerLivenessTest {
     }
 
     @Test
+    void anUnexpectedFailureToDiscardOneFileLeavesNoOtherPullBehind() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        node.manifest.register(PATH, CONTENT, A);
+        FileEntry other = node.manifest.register(FilePath.of("other"), CONTENT, A);
+        node.fetcher.hook = () -> {
+            if (node.fetcher.asked.size() == 2) {
+                node.manifest.delete(PATH);
+            }
+        };
+        node.files.disk.failWhen(StorageException.Kind.FAILED, step -> {
+            if (step.startsWith("delete ") && step.contains("/partial/")) {
+                throw new IllegalStateException("expected by the test");
+            }
+            return false;
+        });
+
+        node.advance(Duration.ofSeconds(1));
+
+        node.assertHere(other);
+    }
+
+    @Test
     void aDoubtedFileThatFindsNoRoomIsHashedLater() throws StorageException {
         try (OneNode small = new OneNode(settings -> settings.queueSize(1))) {
             FileEntry doubted = small.manifest.register(PATH, CONTENT, A);
