@@ -34,7 +34,7 @@ import org.slf4j.LoggerFactory;
  * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer after another, and
  * ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
  *
- * <p>Used by one thread. Blocks on the disk and the network.
+ * <p>Used by one thread at a time: another worker may keep the complete file. Blocks on the disk and the network.
  */
 final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
