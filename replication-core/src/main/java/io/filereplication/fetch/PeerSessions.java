@@ -70,6 +70,13 @@ final class PeerSessions {
 
     /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
     ClientSession session(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
+        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
+        synchronized (peer) {
+            ClientSession old = peer.unattended == null ? null : usable(peer, waiting.nanoTime());
+            if (old != null) {
+                return old; // the worker that polls the renewal completes it
+            }
+        }
         while (true) {
             ClientSession session = poll(server, waiting, config.acknowledgementTimeout());
             if (session != null) {

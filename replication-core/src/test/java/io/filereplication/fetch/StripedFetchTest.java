@@ -113,13 +113,7 @@ final class StripedFetchTest extends FetchFixture {
     @Test
     void anotherWorkerCompletesAHandshakeThatIsNotPolled() throws Exception {
         network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 1_000_000)));
-        Credentials credentials = ServingNode.credentials(ME);
-        PeerSessions sessions = new PeerSessions(
-                credentials,
-                network,
-                FetchConfig.defaults(),
-                new Random(1),
-                NodeLog.of(ME, credentials.group(), scheduler));
+        PeerSessions sessions = newSessions();
         assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
                 .isNull();
 
@@ -129,6 +123,30 @@ final class StripedFetchTest extends FetchFixture {
         assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
                 .isSameAs(session);
         assertThat(network.sentRequests()).isOne();
+    }
+
+    @Test
+    void aPolledRenewalDelaysNoOtherWorker() throws Exception {
+        PeerSessions sessions = newSessions();
+        Waiting waiting = new Waiting(scheduler, () -> false);
+        ClientSession old = sessions.session(PEER, waiting);
+        scheduler.advance(FetchConfig.defaults().sessionAge());
+        network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 5_000_000_000L)));
+        assertThat(sessions.poll(PEER, waiting, Duration.ZERO)).isNull();
+
+        assertThat(sessions.session(PEER, waiting)).isSameAs(old);
+
+        sessions.abandon(PEER);
+    }
+
+    private PeerSessions newSessions() {
+        Credentials credentials = ServingNode.credentials(ME);
+        return new PeerSessions(
+                credentials,
+                network,
+                FetchConfig.defaults(),
+                new Random(1),
+                NodeLog.of(ME, credentials.group(), scheduler));
     }
 
     @Test
