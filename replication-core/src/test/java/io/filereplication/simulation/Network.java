@@ -7,6 +7,7 @@ import io.filereplication.fetch.PeerTransport;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -97,6 +98,9 @@ final class Network {
         private final SimulatedNode self;
         private final SimulatedProcess process;
         private final List<Exchange> open = new ArrayList<>();
+        /** When the latest request on each connection arrives. */
+        private final Map<Links.Connection, Long> arrivals = new HashMap<>();
+
         private boolean closed;
 
         Transport(SimulatedNode self, SimulatedProcess process) {
@@ -112,7 +116,6 @@ final class Network {
             byte[] bytes = new byte[request.remaining()];
             request.duplicate().get(bytes);
             SimulatedNode target = nodes.get(peer);
-            kernel.sleep(Duration.ofNanos(latency()));
             if (target == null || closed) {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE, peer + " has no address, or the transport is closed");
@@ -132,9 +135,18 @@ final class Network {
             if (faults.happens(FaultKind.REQUEST_LOST)) {
                 exchange.nothingWillCome(FaultKind.REQUEST_LOST);
             } else {
-                target.receive(ByteBuffer.wrap(bytes).asReadOnlyBuffer(), exchange);
+                target.receive(ByteBuffer.wrap(bytes).asReadOnlyBuffer(), exchange, delay(peer, lane));
             }
             return exchange;
+        }
+
+        /** The time until a request arrives. As over TCP, it does not overtake an earlier one, and its sender does not wait. */
+        private long delay(NodeId peer, Lane lane) {
+            long arrival = arrivals.merge(
+                    new Links.Connection(peer, self.id(), lane),
+                    kernel.now() + latency(),
+                    (earlier, own) -> Math.max(earlier + 1, own));
+            return arrival - kernel.now();
         }
 
         @Override

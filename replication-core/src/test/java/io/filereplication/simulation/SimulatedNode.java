@@ -501,9 +501,9 @@ final class SimulatedNode {
     // The network.
 
     /** A request comes in; whoever is here when it arrives answers it on {@code exchange}. */
-    void receive(ByteBuffer request, Exchange exchange) {
+    void receive(ByteBuffer request, Exchange exchange, long delayNanos) {
         SimulatedProcess addressed = process;
-        world.kernel().at(world.network().latency(), () -> {
+        world.kernel().at(delayNanos, () -> {
             Life running = life();
             if (running != null && process == addressed) {
                 running.serve(request, exchange);
