@@ -32,6 +32,8 @@ import org.jspecify.annotations.Nullable;
 final class StripedRun implements AutoCloseable {
     /** While the next chunk is awaited, the other responses are polled this often, to measure their peers. */
     private static final Duration POLL = Duration.ofMillis(10);
+    /** A peer serves each request on its own thread, so a request that follows another one sooner could overtake it. */
+    private static final Duration HEAD_START = Duration.ofMillis(10);
 
     private final PeerTransport transport;
     private final PeerSessions sessions;
@@ -171,7 +173,12 @@ final class StripedRun implements AutoCloseable {
     /** A peer gets its requests in the order of the file, because the window waits for the earliest range. */
     private boolean isNextOfItsPeer(Range range) {
         return ranges.headMap(range.offset).values().stream()
-                .noneMatch(earlier -> earlier.peer.equals(range.peer) && earlier.request == null);
+                .allMatch(earlier -> !earlier.peer.equals(range.peer) || isUnderWay(earlier));
+    }
+
+    private boolean isUnderWay(Range range) {
+        return range.isHeard
+                || (range.request != null && waiting.nanoTime() - range.heardNanos >= HEAD_START.toNanos());
     }
 
     /** Sends the request if the session opens within {@code timeout}. */

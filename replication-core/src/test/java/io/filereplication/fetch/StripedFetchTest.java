@@ -11,6 +11,8 @@ import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
+import io.filereplication.wire.MessageKind;
+import io.filereplication.wire.ServerSessions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -84,6 +86,25 @@ final class StripedFetchTest extends FetchFixture {
 
         assertWhole(striped(0));
         assertThat(Duration.ofNanos(scheduler.nanoTime() - begun)).isLessThan(Duration.ofSeconds(1));
+    }
+
+    @Test
+    void aRequestGetsAHeadStartOnTheNextOneToItsPeer() throws Exception {
+        List<Long> requestNanos = new ArrayList<>();
+        network.connect(second.id, (request, out) -> {
+            if (ServerSessions.kindOf(request) != MessageKind.HELLO) {
+                requestNanos.add(scheduler.nanoTime());
+            }
+            second.server().serve(request, out);
+        });
+        network.onAnswer(packets -> packets.stream()
+                .map(packet -> new Sent(
+                        packet.bytes(),
+                        packet.bytes().length > MIB ? Duration.ofMillis(50).toNanos() : 0))
+                .toList());
+
+        assertWhole(item(entry, content, 0).with(Routes.Stripes.of(PEER, List.of(second.id), content.length)));
+        assertThat(Duration.ofNanos(requestNanos.get(1) - requestNanos.get(0))).isEqualTo(Duration.ofMillis(10));
     }
 
     @Test
