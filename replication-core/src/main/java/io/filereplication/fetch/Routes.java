@@ -550,6 +550,10 @@ public final class Routes {
                     link.rivals = 0;
                 }
                 bestBytes = Math.max(bestBytes, bytes);
+                if (position > RACE_BYTES && entry.sizeBytes() - position <= Math.min(bytes, HEAT_BYTES)) {
+                    // The file ends before a race would, and a race would delay its end for the rest of the chain.
+                    return null;
+                }
                 Probe probe = nearerRelay();
                 return probe == null ? rival() : probe;
             }

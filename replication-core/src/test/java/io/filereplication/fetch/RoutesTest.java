@@ -168,6 +168,16 @@ final class RoutesTest {
     }
 
     @Test
+    void theLastChunkOfALargeFileIsRacedOnlyIfItsRelayStalls() {
+        Leg leg = routes.begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
+        leg.received(10 * MIB);
+        assertThat(review(leg, 0)).isEmpty();
+
+        review(leg, 0);
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    @Test
     void aRelayThatIsLimitedByProcessorsIsNotRaced() {
         Leg leg = routes.begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
