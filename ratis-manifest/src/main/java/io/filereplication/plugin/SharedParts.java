@@ -8,6 +8,7 @@ import io.filereplication.time.ThreadScheduler;
 import io.filereplication.time.WorkerPool;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.wire.ServerSessions;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
@@ -67,6 +68,7 @@ final class SharedParts implements AutoCloseable {
             outgoing = new BandwidthLimits<>(scheduler);
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
+            secretsThread.execute(ServerSessions::loadAlgorithms);
             secretsThread.execute(this::watchSecrets);
             isComplete = true;
         } finally {

@@ -1,5 +1,6 @@
 package io.filereplication.wire;
 
+import io.filereplication.GroupId;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
@@ -10,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -69,6 +71,18 @@ public final class ServerSessions {
         byte[] nobodys = new byte[ClusterSecrets.MIN_SECRET_BYTES];
         random.nextBytes(nobodys);
         this.decoy = new ClusterSecret("decoy", nobodys);
+    }
+
+    /**
+     * Loads the algorithms of a handshake, so that the first one need not wait for them. This takes more than 0.1 s, mostly because Java
+     * verifies the signature of Bouncy Castle's jar.
+     */
+    public static void loadAlgorithms() {
+        NodeId nobody = NodeId.of("nobody");
+        KeySchedule schedule = new KeySchedule(
+                new ClusterSecret("none", new byte[ClusterSecret.MIN_BYTES]),
+                new KeySchedule.Ends("", new GroupId(new UUID(0, 0)), nobody, nobody));
+        var unused = new Tagger(schedule.helloKey(new byte[0]));
     }
 
     /**
