@@ -111,10 +111,10 @@ record JournalRecord(
     }
 
     private static final class Output extends ByteArrayOutputStream {
+        private final ByteBuffer number = ByteBuffer.allocate(Long.BYTES);
+
         void number(long value, int bytes) {
-            for (int shift = (bytes - 1) * Byte.SIZE; shift >= 0; shift -= Byte.SIZE) {
-                write((int) (value >>> shift));
-            }
+            write(number.putLong(0, value).array(), Long.BYTES - bytes, bytes);
         }
 
         void text(String text, int lengthBytes) {
