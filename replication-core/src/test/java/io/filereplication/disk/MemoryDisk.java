@@ -181,6 +181,7 @@ public final class MemoryDisk implements Disk {
     private Predicate<String> blocked = name -> false;
     private StorageException.Kind failure = StorageException.Kind.FAILED;
     private @Nullable Watcher watcher;
+    private final List<String> uncached = new ArrayList<>();
     private boolean refusesLinks;
     private boolean isFull;
     private long crashAt = Long.MAX_VALUE;
@@ -434,6 +435,11 @@ public final class MemoryDisk implements Disk {
 
     public void watch(@Nullable Watcher who) {
         watcher = who;
+    }
+
+    /** The names of the files whose writers were told to bypass the page cache. */
+    public synchronized List<String> uncached() {
+        return List.copyOf(uncached);
     }
 
     /** Simulates a file system without hard links. */
@@ -950,6 +956,13 @@ public final class MemoryDisk implements Disk {
             this.name = name;
             this.file = file;
             open.add(this);
+        }
+
+        @Override
+        public void bypassCache() {
+            synchronized (MemoryDisk.this) {
+                uncached.add(name);
+            }
         }
 
         private void requireOpen() throws StorageException {

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
+import io.filereplication.disk.Names;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,6 +33,23 @@ class PullerScansTest {
         for (int i = 0; i < files; i++) {
             registered.add(node.manifest.register(FilePath.of("f" + registered.size()), CONTENT, A));
         }
+    }
+
+    private void startWithOneFile() {
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        register(1);
+        node.run();
+    }
+
+    @Test
+    void onlyFilesOfACatchUpBypassThePageCache() {
+        FileEntry missed = node.manifest.register(FilePath.of("missed"), CONTENT, A);
+
+        startWithOneFile();
+
+        node.assertHere(registered.get(0));
+        assertThat(node.files.disk.uncached()).containsExactly(Names.inPartial(Names.of(missed)));
     }
 
     @Test
@@ -67,10 +85,7 @@ class PullerScansTest {
 
     @Test
     void aRequestedScanFindsADeletedFileAlsoIfItIsMergedWithOneForABurst() {
-        node.fetcher.has(A, CONTENT);
-        node.started();
-        register(1);
-        node.run();
+        startWithOneFile();
         node.files.disk.remove(registered.get(0).path());
 
         register(20);
@@ -82,10 +97,7 @@ class PullerScansTest {
 
     @Test
     void aDeletedFileThatAReaderNeedsWhileTheQueueIsFullIsFetchedAgain() {
-        node.fetcher.has(A, CONTENT);
-        node.started();
-        register(1);
-        node.run();
+        startWithOneFile();
         node.files.disk.remove(registered.get(0).path());
 
         register(20);
@@ -141,10 +153,7 @@ class PullerScansTest {
     /** The postponed removal is repeated without a scan. */
     @Test
     void aRemovalThatIsPutOffTakesNoScan() {
-        node.fetcher.has(A, CONTENT);
-        node.started();
-        register(1);
-        node.run();
+        startWithOneFile();
         long scans = node.count("catch_up_scans");
         FilePath path = registered.get(0).path();
         node.manifest.unsettle();

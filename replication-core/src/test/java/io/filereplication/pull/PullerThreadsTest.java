@@ -111,19 +111,27 @@ class PullerThreadsTest {
             PullerConfig.defaults().selfNodeId(SELF).build(),
             manifest,
             files(manifest),
-            new PullerPeers(fetcher, (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
-            new PullerHost(
-                    CompletableFuture.completedFuture(null),
-                    new FileEvents() {
-                        @Override
-                        public void onReadinessChanged(boolean isReady) {
-                            ready.countDown();
-                        }
-                    },
-                    Runnable::run,
-                    scheduler,
-                    InstantSource.system(),
-                    new Random(3)));
+            onlyA(fetcher),
+            host(new FileEvents() {
+                @Override
+                public void onReadinessChanged(boolean isReady) {
+                    ready.countDown();
+                }
+            }));
+
+    private static PullerPeers onlyA(Fetcher from) {
+        return new PullerPeers(from, (origin, path) -> List.of(A), () -> Set.of(SELF, A));
+    }
+
+    private PullerHost host(FileEvents events) {
+        return new PullerHost(
+                CompletableFuture.completedFuture(null),
+                events,
+                Runnable::run,
+                scheduler,
+                InstantSource.system(),
+                new Random(3));
+    }
 
     private LocalFiles files(FakeManifest registered) {
         return new WatchedStore(new MemoryDisk(), registered, entry -> true, scheduler, InstantSource.system()).files();
@@ -167,17 +175,7 @@ class PullerThreadsTest {
             }
         };
         try (Puller other = new Puller(
-                PullerConfig.defaults().selfNodeId(SELF).build(),
-                news,
-                files(news),
-                new PullerPeers(slow, (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
-                new PullerHost(
-                        CompletableFuture.completedFuture(null),
-                        events,
-                        Runnable::run,
-                        scheduler,
-                        InstantSource.system(),
-                        new Random(3)))) {
+                PullerConfig.defaults().selfNodeId(SELF).build(), news, files(news), onlyA(slow), host(events))) {
             news.listener(other);
             other.start();
             caughtUp.await();
@@ -221,14 +219,8 @@ class PullerThreadsTest {
                 PullerConfig.defaults().selfNodeId(SELF).workers(batches).build(),
                 news,
                 store.files(),
-                new PullerPeers(inStep, (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
-                new PullerHost(
-                        CompletableFuture.completedFuture(null),
-                        FileEvents.NONE,
-                        Runnable::run,
-                        scheduler,
-                        InstantSource.system(),
-                        new Random(3)))) {
+                onlyA(inStep),
+                host(FileEvents.NONE))) {
             news.listener(busy);
             busy.start();
             await().atMost(Duration.ofSeconds(30)).until(busy::fullyCaughtUp);
@@ -273,14 +265,8 @@ class PullerThreadsTest {
                                 .build(),
                         news,
                         files,
-                        new PullerPeers(new ZerosFetcher(), (origin, path) -> List.of(A), () -> Set.of(SELF, A)),
-                        new PullerHost(
-                                CompletableFuture.completedFuture(null),
-                                FileEvents.NONE,
-                                Runnable::run,
-                                scheduler,
-                                InstantSource.system(),
-                                new Random(3)))) {
+                        onlyA(new ZerosFetcher()),
+                        host(FileEvents.NONE))) {
             made.set(busy);
             news.listener(busy);
             busy.start();
