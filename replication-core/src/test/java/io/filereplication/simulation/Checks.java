@@ -55,6 +55,8 @@ final class Checks {
         final Set<String> keptBefore = new HashSet<>();
         /** The last round in which this life may have promised to keep a file, by its name in {@code kept/}. */
         final Map<String, Long> promised = new HashMap<>();
+        /** The step at which somebody else last deleted or changed the file of a path. */
+        final Map<FilePath, Long> spoiled = new HashMap<>();
         /** Since when this life's manifest holds a version. */
         final Map<FileVersion, Long> held = new HashMap<>();
         /** When this life's manifest ceased to hold a version. */
@@ -161,6 +163,7 @@ final class Checks {
 
     /** The disturbance itself has placed or taken away a file. */
     void spoiled(SimulatedNode node, FilePath path) {
+        seen(node).spoiled.put(path, world.kernel().steps());
         observe(node, path);
     }
 
@@ -352,8 +355,15 @@ final class Checks {
                 violated(node, entry.version() + " is missing here, and yet its kept bytes were deleted");
             }
         }
+        // A switch drops the second name of a file that was registered in place. If somebody deletes the path during
+        // that switch, the
+        // result is the same as just after it.
+        boolean lostItsPath = errand != null
+                && errand.paths().stream()
+                        .anyMatch(path -> seen(node).spoiled.getOrDefault(path, -1L) >= since
+                                && MemoryDisk.nameOf(path, digest).equals(name));
         long promised = seen(node).promised.getOrDefault(name, -1L);
-        if (promised >= life.manifest().round()) {
+        if (promised >= life.manifest().round() && !lostItsPath) {
             violated(node, "a kept file was deleted in round " + promised + ", in which it was promised");
         }
     }

@@ -90,7 +90,9 @@ final class Life {
     private final Application application;
     private final ClusterSecrets secrets;
     private int serving;
-    private int putting;
+    /** The application's calls that are under way. It closes the node after them. */
+    private int calls;
+
     private boolean closing;
     private boolean paused;
     private boolean membersKnown;
@@ -476,7 +478,7 @@ final class Life {
         if (bytes == null || !awaitSession()) {
             return;
         }
-        putting++;
+        calls++;
         try (PutFile out = files().beginPut(Recipe.pathFor(target), bytes.remaining())) {
             out.write(bytes);
             try (PendingFile recipe = out.finish()) {
@@ -486,7 +488,7 @@ final class Life {
         } catch (StorageException e) {
             kernel.note("put failed", 0);
         } finally {
-            putting--;
+            calls--;
         }
     }
 
@@ -514,7 +516,7 @@ final class Life {
         if (closing) {
             return;
         }
-        putting++;
+        calls++;
         List<PendingFile> files = new ArrayList<>();
         try {
             for (Map.Entry<FilePath, byte[]> each : puts.entrySet()) {
@@ -551,7 +553,7 @@ final class Life {
             kernel.note("put failed", 0);
             files.forEach(this::letGo);
         } finally {
-            putting--;
+            calls--;
         }
     }
 
@@ -593,7 +595,7 @@ final class Life {
         if (closing) {
             return;
         }
-        putting++;
+        calls++;
         try {
             register(how.keep(), proposalNanos);
         } catch (StorageException e) {
@@ -601,7 +603,7 @@ final class Life {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            putting--;
+            calls--;
         }
     }
 
@@ -778,12 +780,15 @@ final class Life {
     /** Says that the manifest is right, although the files here belong to another history. Blocks. */
     void acceptManifest() {
         Puller made = puller;
-        if (made != null && made.problem().isPresent() && awaitSession() && isApplied(null)) {
+        if (made != null && made.problem().isPresent() && awaitSession() && isApplied(null) && !closing) {
+            calls++;
             try {
                 files().trust();
                 made.runCatchUp();
             } catch (StorageException e) {
                 kernel.note("accept failed", 0);
+            } finally {
+                calls--;
             }
         }
     }
@@ -805,7 +810,7 @@ final class Life {
     void close() {
         closing = true;
         kernel.signal(apply.moved());
-        while (putting > 0) {
+        while (calls > 0) {
             kernel.pause(1_000_000);
         }
         Puller open = puller;
