@@ -550,8 +550,9 @@ public final class Routes {
                     link.rivals = 0;
                 }
                 bestBytes = Math.max(bestBytes, bytes);
-                if (position > RACE_BYTES && entry.sizeBytes() - position <= Math.min(bytes, HEAT_BYTES)) {
-                    // The file ends before a race would, and a race would delay its end for the rest of the chain.
+                long size = entry.sizeBytes();
+                if (size > RACE_BYTES + HEAT_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
+                    // A large file ends before a race would, and a race would delay its end for the rest of the chain.
                     return null;
                 }
                 Probe probe = nearerRelay();

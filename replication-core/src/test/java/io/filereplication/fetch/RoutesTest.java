@@ -178,6 +178,15 @@ final class RoutesTest {
     }
 
     @Test
+    void aRelayThatSlowsDownLateInABatchIsRaced() {
+        Leg leg = routes.begin(putBy("n1", MIB), id("n4"), 0, 0);
+        leg.received(5 * MIB);
+
+        review(leg, 0);
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    @Test
     void aRelayThatIsLimitedByProcessorsIsNotRaced() {
         Leg leg = routes.begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
