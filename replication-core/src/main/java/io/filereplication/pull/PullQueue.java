@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.Pull.State;
 import io.filereplication.time.Backoff;
@@ -277,11 +278,7 @@ final class PullQueue {
         }
         Kind kind = kindOf(first.entry);
         kind.workers++;
-        // Skip pulls that start at another peer: the worker would only put them back.
-        List<Pull> taken = kind.toFetch.values().stream()
-                .filter(pull -> Objects.equals(pull.startsAt, first.startsAt))
-                .limit(kind == small ? share(kind.toFetch.size()) : 1)
-                .toList();
+        List<Pull> taken = kind == small ? batchFrom(first) : List.of(first);
         for (Pull pull : taken) {
             leave(pull);
             pull.startsAt = null;
@@ -289,6 +286,27 @@ final class PullQueue {
             pull.become(State.FETCHING, "a worker is free");
         }
         return taken;
+    }
+
+    /**
+     * The next small files. New ones may be relayed, so their batch is short. Members cut their batches differently, and a member whose batch
+     * began in the middle of a long batch of its relay would wait, and take the relay for slow.
+     */
+    private List<Pull> batchFrom(Pull first) {
+        int maxFiles = share(small.toFetch.size());
+        List<Pull> batch = new ArrayList<>();
+        long newBytes = 0;
+        for (Pull pull : small.toFetch.values()) {
+            if (batch.size() >= maxFiles || newBytes >= Routes.BATCH_BYTES) {
+                break;
+            }
+            // Skip pulls that start at another peer: the worker would only put them back.
+            if (Objects.equals(pull.startsAt, first.startsAt)) {
+                batch.add(pull);
+                newBytes += pull.isCatchingUp() ? 0 : pull.entry.sizeBytes();
+            }
+        }
+        return batch;
     }
 
     /** The oldest pull among the kinds that may use one more worker; null if there is none. */

@@ -73,6 +73,22 @@ class PullerLanesTest {
     }
 
     @Test
+    void newSmallFilesComeInShortBatchesAndThoseOfACatchUpInLongOnes() {
+        isSlowWith(List.of());
+        for (int i = 0; i < 12; i++) {
+            register(small, 600_000);
+        }
+        node.started();
+        assertThat(node.fetcher.batchSizes).containsExactly(12);
+
+        for (int i = 0; i < 12; i++) {
+            register(small, 600_000);
+        }
+        node.run();
+        assertThat(node.fetcher.batchSizes).containsExactly(12, 4, 4, 4);
+    }
+
+    @Test
     void aSmallFileIsHereLongBeforeTheBulkThatEveryWorkerIsBusyWith() {
         node.started();
         isSlowWith(bulk);
