@@ -70,15 +70,8 @@ final class PeerSessions {
 
     /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
     ClientSession session(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
-        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
-        synchronized (peer) {
-            ClientSession old = peer.unattended == null ? null : usable(peer, waiting.nanoTime());
-            if (old != null) {
-                return old; // the worker that polls the renewal completes it
-            }
-        }
         while (true) {
-            ClientSession session = poll(server, waiting, config.acknowledgementTimeout());
+            ClientSession session = poll(server, waiting, config.acknowledgementTimeout(), false);
             if (session != null) {
                 return session;
             }
@@ -91,14 +84,20 @@ final class PeerSessions {
      */
     @Nullable
     ClientSession poll(NodeId server, Waiting waiting, Duration timeout) throws FetchException, InterruptedException {
+        return poll(server, waiting, timeout, true);
+    }
+
+    /** Without {@code joinsRenewal}, the caller uses the old session while another worker polls its renewal. */
+    private @Nullable ClientSession poll(NodeId server, Waiting waiting, Duration timeout, boolean joinsRenewal)
+            throws FetchException, InterruptedException {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         Hello hello;
         long wait = 0;
         synchronized (peer) {
-            hello = peer.takeUnattended();
+            long now = waiting.nanoTime();
+            ClientSession session = usable(peer, now);
+            hello = session == null || joinsRenewal ? peer.takeUnattended() : null;
             if (hello == null) {
-                long now = waiting.nanoTime();
-                ClientSession session = usable(peer, now);
                 if (session != null && !(isDue(peer, session, now) && peer.mayRenew(now))) {
                     return session;
                 }
