@@ -66,7 +66,7 @@ public enum PullNumber {
             "Page if it grows: the disk is full or failing"),
     RESUMED(true, "Fetches that continued a partial file", ""),
     RESUMED_BYTES(true, "Bytes that resumed fetches did not need to transfer again", ""),
-    REROUTED(true, "Fetches that left a slow relay, or returned to a nearer one", ""),
+    REROUTED(true, "Files whose fetch left a slow relay, or returned to a nearer one", ""),
     CATCH_UP_STARTED_AT(false, "Time when the latest scan started, 0 if there was none", ""),
     CATCH_UP_COMPLETED_AT(
             false,
