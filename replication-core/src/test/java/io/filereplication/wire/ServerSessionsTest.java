@@ -1,6 +1,7 @@
 package io.filereplication.wire;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.NodeId;
@@ -21,6 +22,11 @@ class ServerSessionsTest {
     private final Wired wired = new Wired();
 
     /** The number of unproven sessions is limited, and they never replace a proven one. */
+    @Test
+    void theAlgorithmsLoadWithoutCredentials() {
+        assertThatCode(ServerSessions::loadAlgorithms).doesNotThrowAnyException();
+    }
+
     @Test
     void aFloodOfHellosDisplacesNoProvenSession() throws WireException {
         ClientSession proven = wired.connect();
