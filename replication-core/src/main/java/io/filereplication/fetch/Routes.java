@@ -83,6 +83,9 @@ public final class Routes {
      */
     private static final int FIRST_CHUNK_REVIEWS = 2;
 
+    /** A peer that has sent nothing for this long was idle, so its next leg begins a new interval of reviews. */
+    private static final long MAX_GAP = SECOND / 4;
+
     private static final long FIRST_PAUSE = 4 * SECOND;
     private static final long MAX_RACE_PAUSE = 16 * SECOND;
     /** On a slow link, the pause is at least this multiple of the time of the race. */
@@ -111,6 +114,10 @@ public final class Routes {
         long bytes;
 
         long sentNanos;
+        /** The time of the latest review, or at which the peer began to send without gaps; and {@link #bytes} at that time. */
+        long reviewedNanos;
+
+        long reviewedBytes;
         /** Until this time, the registered small files of which the peer is the origin belong to a batch. */
         long batchUntil;
         /** The bytes of those files in the period that ends at {@link #countUntil}. */
@@ -148,6 +155,12 @@ public final class Routes {
             slowUntil = now;
             absentUntil = now;
             nextRace = now;
+            reviewedNanos = now;
+        }
+
+        void reviewed(long now) {
+            reviewedNanos = now;
+            reviewedBytes = bytes;
         }
     }
 
@@ -472,6 +485,7 @@ public final class Routes {
         private final Link link;
         private final long noReturnBefore;
         private final long slowUntilBefore;
+        private final long firstReviewNanos;
 
         private long position;
         private long bytesAtReview;
@@ -497,7 +511,16 @@ public final class Routes {
             this.noReturnBefore = noReturnBefore;
             this.link = link(source);
             this.slowUntilBefore = link.slowUntil;
-            this.bytesAtReview = link.bytes;
+            if (!isFuture(link.sentNanos + MAX_GAP)) {
+                link.reviewed(ticker.nanoTime());
+            }
+            this.bytesAtReview = link.reviewedBytes;
+            this.firstReviewNanos = link.reviewedNanos + REVIEW_INTERVAL.toNanos();
+        }
+
+        /** The time until the first review. Legs that follow each other share their interval, or short ones would never be reviewed. */
+        public Duration untilFirstReview() {
+            return Duration.ofNanos(Math.max(0, firstReviewNanos - ticker.nanoTime()));
         }
 
         /** Records verified bytes from the source. */
@@ -537,6 +560,7 @@ public final class Routes {
             synchronized (Routes.this) {
                 long bytes = link.bytes - bytesAtReview;
                 bytesAtReview = link.bytes;
+                link.reviewed(ticker.nanoTime());
                 reviews++;
                 if (bytes >= FAST_BYTES || isOver()) {
                     bestBytes = bytes;
@@ -551,7 +575,7 @@ public final class Routes {
                 }
                 bestBytes = Math.max(bestBytes, bytes);
                 long size = entry.sizeBytes();
-                if (size > RACE_BYTES + HEAT_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
+                if (isRelayed(size) && position > RACE_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
                     // A large file ends before a race would, and a race would delay its end for the rest of the chain.
                     return null;
                 }

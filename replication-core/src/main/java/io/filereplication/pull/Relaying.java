@@ -114,11 +114,11 @@ final class Relaying {
 
         private Review(Routes.Leg leg) {
             this.leg = leg;
-            this.timer = later();
+            this.timer = after(leg.untilFirstReview());
         }
 
-        private Scheduler.Cancellable later() {
-            return scheduler.executeAfter(Routes.REVIEW_INTERVAL, () -> threads.run(this::run));
+        private Scheduler.Cancellable after(Duration delay) {
+            return scheduler.executeAfter(delay, () -> threads.run(this::run));
         }
 
         private void run() throws InterruptedException {
@@ -133,7 +133,7 @@ final class Relaying {
                 }
             }
             if (!leg.isOver()) {
-                timer = later();
+                timer = after(Routes.REVIEW_INTERVAL);
             }
         }
 

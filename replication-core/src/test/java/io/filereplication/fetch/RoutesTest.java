@@ -187,6 +187,32 @@ final class RoutesTest {
     }
 
     @Test
+    void shortLegsThatFollowEachOtherShareTheIntervalOfAReview() {
+        assertThat(List.of(shortLeg(MIB), shortLeg(MIB), shortLeg(MIB), shortLeg(MIB)))
+                .containsExactly(1_000L, 600L, 200L, 0L);
+
+        time.advance(Duration.ofMillis(250));
+        assertThat(shortLeg(MIB)).isEqualTo(1_000);
+    }
+
+    @Test
+    void theBytesOfEarlierShortLegsShowThatARelayIsLimitedByProcessors() {
+        assertThat(List.of(shortLeg(150 * MIB), shortLeg(150 * MIB))).containsExactly(1_000L, 600L);
+
+        assertThat(routes.begin(file, id("n4"), 0, 0).review()).isNull();
+    }
+
+    /** Runs a leg of 400 ms, and returns the milliseconds from its beginning until its first review was due. */
+    private long shortLeg(long bytes) {
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        long dueMillis = leg.untilFirstReview().toMillis();
+        time.advance(Duration.ofMillis(400));
+        leg.received(bytes);
+        leg.end();
+        return dueMillis;
+    }
+
+    @Test
     void aRelayThatIsLimitedByProcessorsIsNotRaced() {
         Leg leg = routes.begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
