@@ -31,7 +31,7 @@ final class TransferBenchmark {
             List<Tool> tools = List.of(Tool.RSYNC, Tool.RCLONE, Tool.CURL_OPENSSL, Tool.CP, Tool.IPERF3, Tool.SHA256);
             reportCosts(measure(transfer, "file_1g", one, tools), transfer.idleDirectBytes());
             measure(transfer, "files_4x1g", four, FOR_MANY_FILES);
-            measure(transfer, "mix", mix, List.of(Tool.RSYNC, Tool.RSYNCS, Tool.RCLONE, Tool.CP));
+            measureMix(transfer, "mix", List.of(Tool.RSYNC, Tool.RSYNCS, Tool.RCLONE, Tool.CP));
         }
         new CommitsDuringCatchUp(workspace, report, quick).run(false);
     }
@@ -41,7 +41,7 @@ final class TransferBenchmark {
             warmUp(transfer);
             measure(transfer, "file_1g_disk", one, List.of(Tool.RSYNC, Tool.RCLONE, Tool.SHA256));
             measure(transfer, "files_4x1g_disk", four, FOR_MANY_FILES);
-            measure(transfer, "mix_disk", mix, FOR_MANY_FILES);
+            measureMix(transfer, "mix_disk", FOR_MANY_FILES);
         }
         new CommitsDuringCatchUp(workspace, report, quick).run(true);
     }
@@ -50,6 +50,12 @@ final class TransferBenchmark {
     private void warmUp(TreeTransfer transfer) throws Exception {
         transfer.warmUp(FileTree.of(1, one.bytes() / 4), quick ? 4 : 16);
         transfer.warmUp(FileTree.of(quick ? 500 : 5_000, 1_024), 1);
+    }
+
+    /** Files of middle size take other code. In their first transfer, the compilers need a fifth of the processor time. */
+    private void measureMix(TreeTransfer transfer, String name, List<Tool> tools) throws Exception {
+        transfer.warmUp(mix, quick ? 0 : 2);
+        measure(transfer, name, mix, tools);
     }
 
     private Runs<Times> measure(TreeTransfer transfer, String name, FileTree tree, List<Tool> tools) throws Exception {
