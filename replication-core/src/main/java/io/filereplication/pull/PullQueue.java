@@ -51,7 +51,7 @@ final class PullQueue {
         CLOSED
     }
 
-    /** A worker takes at least this many small files. With fewer, sharing them among the workers costs more than it gains. */
+    /** The least share of a worker. With fewer small files, dividing them among the workers costs more than it gains. */
     private static final int MIN_BATCH = 16;
 
     private static final Comparator<Pull> OLDEST_FIRST = Comparator.comparing(pull -> pull.entry.contentLsn());

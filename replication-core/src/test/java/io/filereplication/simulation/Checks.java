@@ -55,8 +55,8 @@ final class Checks {
         final Set<String> keptBefore = new HashSet<>();
         /** The last round in which this life may have promised to keep a file, by its name in {@code kept/}. */
         final Map<String, Long> promised = new HashMap<>();
-        /** The step at which somebody else last deleted or changed the file of a path. */
-        final Map<FilePath, Long> spoiled = new HashMap<>();
+        /** The step at which somebody else last deleted the file of a path. */
+        final Map<FilePath, Long> takenAway = new HashMap<>();
         /** Since when this life's manifest holds a version. */
         final Map<FileVersion, Long> held = new HashMap<>();
         /** When this life's manifest ceased to hold a version. */
@@ -163,8 +163,12 @@ final class Checks {
 
     /** The disturbance itself has placed or taken away a file. */
     void spoiled(SimulatedNode node, FilePath path) {
-        seen(node).spoiled.put(path, world.kernel().steps());
         observe(node, path);
+    }
+
+    void takenAway(SimulatedNode node, FilePath path) {
+        seen(node).takenAway.put(path, world.kernel().steps());
+        spoiled(node, path);
     }
 
     /** The disturbance itself has changed bytes that peers may get to see. */
@@ -355,17 +359,21 @@ final class Checks {
                 violated(node, entry.version() + " is missing here, and yet its kept bytes were deleted");
             }
         }
-        // A switch drops the second name of a file that was registered in place. If somebody deletes the path during
-        // that switch, the
-        // result is the same as just after it.
-        boolean lostItsPath = errand != null
-                && errand.paths().stream()
-                        .anyMatch(path -> seen(node).spoiled.getOrDefault(path, -1L) >= since
-                                && MemoryDisk.nameOf(path, digest).equals(name));
         long promised = seen(node).promised.getOrDefault(name, -1L);
-        if (promised >= life.manifest().round() && !lostItsPath) {
+        if (promised >= life.manifest().round() && !wasTakenAwayInSwitch(life, name, digest)) {
             violated(node, "a kept file was deleted in round " + promised + ", in which it was promised");
         }
+    }
+
+    /** A switch drops the second name of a file that was registered in place. A deletion during that switch is like one just after it. */
+    private boolean wasTakenAwayInSwitch(Life life, String name, Sha256 digest) {
+        VirtualLock switching = life.switching();
+        return switching != null
+                && switching.isMine()
+                && life.node().inPlace().contains(digest)
+                && seen(life.node()).takenAway.entrySet().stream()
+                        .anyMatch(taken -> taken.getValue() >= switching.since()
+                                && MemoryDisk.nameOf(taken.getKey(), digest).equals(name));
     }
 
     private boolean isPublished(SimulatedNode node, String name, Sha256 digest) {

@@ -354,7 +354,7 @@ final class SimulatedNode {
     void takeAway(FilePath path) {
         injured.add(path);
         disk.remove(path);
-        world.checks().spoiled(this, path);
+        world.checks().takenAway(this, path);
         world.faults().felt(FaultKind.FILE_TAKEN_AWAY, this);
     }
 

@@ -21,12 +21,12 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerSessionsTest {
     private final Wired wired = new Wired();
 
-    /** The number of unproven sessions is limited, and they never replace a proven one. */
     @Test
     void theAlgorithmsLoadWithoutCredentials() {
         assertThatCode(ServerSessions::loadAlgorithms).doesNotThrowAnyException();
     }
 
+    /** The number of unproven sessions is limited, and they never replace a proven one. */
     @Test
     void aFloodOfHellosDisplacesNoProvenSession() throws WireException {
         ClientSession proven = wired.connect();
