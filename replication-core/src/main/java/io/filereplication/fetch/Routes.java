@@ -118,6 +118,8 @@ public final class Routes {
         long reviewedNanos;
 
         long reviewedBytes;
+        /** The most bytes that the peer has sent between two reviews. */
+        long bestBytes;
         /** Until this time, the registered small files of which the peer is the origin belong to a batch. */
         long batchUntil;
         /** The bytes of those files in the period that ends at {@link #countUntil}. */
@@ -490,8 +492,6 @@ public final class Routes {
         private long position;
         private long bytesAtReview;
         private int reviews;
-        /** The most bytes that the source has sent between two reviews. */
-        private long bestBytes;
 
         private boolean hasEnded;
         private boolean hasNearerRelay;
@@ -562,18 +562,20 @@ public final class Routes {
                 bytesAtReview = link.bytes;
                 link.reviewed(ticker.nanoTime());
                 reviews++;
-                if (bytes >= FAST_BYTES || isOver()) {
-                    bestBytes = bytes;
+                if (isOver()) {
                     return null;
                 }
-                if (2 * (bytes + CHUNK) < bestBytes) {
+                if (2 * (bytes + CHUNK) < link.bestBytes) {
                     // The source has become much slower, so earlier races say nothing.
-                    bestBytes = 0;
+                    link.bestBytes = 0;
                     link.nextRace = ticker.nanoTime();
                     link.racePause = FIRST_PAUSE;
                     link.rivals = 0;
                 }
-                bestBytes = Math.max(bestBytes, bytes);
+                link.bestBytes = Math.max(link.bestBytes, bytes);
+                if (bytes >= FAST_BYTES) {
+                    return null;
+                }
                 long size = entry.sizeBytes();
                 if (isRelayed(size) && position > RACE_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
                     // A large file ends before a race would, and a race would delay its end for the rest of the chain.

@@ -168,6 +168,20 @@ final class RoutesTest {
     }
 
     @Test
+    void aRelayThatHasBecomeSlowBetweenTwoFilesIsRacedAtTheNextReview() {
+        Leg earlier = routes.begin(file, id("n4"), 0, 0);
+        earlier.received(10 * MIB);
+        review(earlier, 2 * MIB);
+        earlier.end();
+        time.advance(Duration.ofSeconds(1));
+
+        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        leg.received(MIB);
+        review(leg, 0);
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    @Test
     void theLastChunkOfALargeFileIsRacedOnlyIfItsRelayStalls() {
         Leg leg = routes.begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
         leg.received(10 * MIB);
