@@ -34,6 +34,8 @@
     <!-- run time -->
     <bouncycastle.version>1.86</bouncycastle.version>
     <jspecify.version>1.0.1</jspecify.version>
+    <!-- The oldest release that we support: that of Spring Boot 3.5. -->
+    <micrometer.version>1.15.12</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
     <progressbar.version>0.10.2</progressbar.version>
     <ratis.version>3.3.0</ratis.version>
@@ -172,6 +174,16 @@
         <groupId>info.picocli</groupId>
         <artifactId>picocli</artifactId>
         <version>${picocli.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-core</artifactId>
+        <version>${micrometer.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-registry-prometheus</artifactId>
+        <version>${micrometer.version}</version>
       </dependency>
       <dependency>
         <groupId>me.tongfei</groupId>

@@ -43,6 +43,14 @@
       <artifactId>slf4j-api</artifactId>
     </dependency>
 
+    <!-- Only for FileReplicationMetrics. The program brings its own Micrometer, and the jar with the classifier "cli" has none. -->
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-core</artifactId>
+      <scope>provided</scope>
+      <optional>true</optional>
+    </dependency>
+
     <!-- Only for the command line. They are optional, so embedders do not get them. The jar with the classifier "cli" contains them. -->
     <dependency>
       <groupId>info.picocli</groupId>
@@ -71,6 +79,11 @@
       <groupId>io.filereplication</groupId>
       <artifactId>replication-core</artifactId>
       <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-registry-prometheus</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>
