@@ -2,7 +2,8 @@
 # Writes the directories of three nodes with a released command-line jar, for StoredDataTest. CONTRIBUTING.md has the command.
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
-# sessions, two snapshots with their lists, an open log segment, a node that made its own id, and a backup. Needs gcc.
+# sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
+# and an unfinished multipart upload, a backup, and a backup of a prefix. Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -22,6 +23,12 @@ int clock_gettime(clockid_t id, struct timespec *now) {
     if (id == CLOCK_REALTIME) now->tv_sec += AHEAD;
     return result;
 }
+time_t time(time_t *seconds) { /* for curl's signatures */
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (seconds) *seconds = now.tv_sec;
+    return now.tv_sec;
+}
 C
 gcc -shared -fPIC "-DAHEAD=$(($(date -d 2100-01-01 +%s) - $(date +%s)))L" -o clock.so clock.c -ldl
 
@@ -34,7 +41,7 @@ fr() { java -jar "$jar" "$@"; }
 start() { # NODE OPTION...
     local node=$1
     shift
-    HOSTNAME=127.0.41.${node#n} LD_PRELOAD=$work/clock.so java -jar "$jar" node --dir "$node" --join "${peers[@]}" --http off \
+    HOSTNAME=127.0.41.${node#n} LD_PRELOAD=$work/clock.so java -jar "$jar" node --dir "$node" --join "${peers[@]}" --http off --s3 "127.0.41.${node#n}:22303" \
         -D raft.server.snapshot.auto.trigger.threshold=8 -D raft.server.log.purge.preservation.log.num=0 \
         -D raft.server.log.purge.gap=1 -D raft.server.log.preallocated.size=64KB "$@" >> "$node.log" 2>&1 &
     pids[$node]=$!
@@ -58,13 +65,29 @@ put() { # NODE TEXT PATH OPTION...
     shift 2
     printf '%s' "$text" | fr put - "$@" --dir "$node" > /dev/null
 }
+s3() { # METHOD TARGET CURL_OPTION...: to n1. Older versions of curl sign the query as it is, so sort it, and give each name a '='
+    local method=$1 target=$2
+    shift 2
+    LD_PRELOAD=$work/clock.so curl --silent --show-error --fail --noproxy '*' --aws-sigv4 aws:amz:anywhere:s3 \
+        --user "$(sed -n 's/^aws_.*key.* = //p' n1/s3-keys | paste -sd:)" --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+        --request "$method" "$@" "http://127.0.41.1:22303/$target"
+}
+begin_upload() { # KEY: prints the id of an upload that has its first part
+    local id
+    id=$(s3 POST "$1?uploads=" --header 'content-type: text/csv' --header 'x-amz-meta-owner: tests' | sed -n 's/.*<UploadId>\([^<]*\).*/\1/p')
+    large 'a part' 5242880
+    s3 PUT "$1?partNumber=1&uploadId=$id" --upload-file large
+    echo "$id"
+}
+part() { echo "<Part><PartNumber>$1</PartNumber><ETag>$(md5sum | cut -c-32)</ETag></Part>"; } # NUMBER < BYTES
 is_well() { fr status --check --timeout 10s --dir "$1" > /dev/null 2>&1; }
 large() { yes "$1" | head -c "$2" > large || true; } # compresses well, but has no two equal chunks of 1 MiB
 
 mkdir n1 n2 n3
 fr secret generate n1/secret
-cp -p n1/secret n2
-cp -p n1/secret n3
+fr secret generate --s3 n1/s3-keys
+cp -p n1/secret n1/s3-keys n2
+cp -p n1/secret n1/s3-keys n3
 for node in n1 n2 n3; do start $node; done
 until_true is_well n1
 
@@ -91,6 +114,18 @@ printf 'a deleted file' > small
 fr put small large deleted/ --copies 3 --dir n2 > /dev/null
 until_true is_well n1
 fr rm deleted/small deleted/large --dir n3 > /dev/null
+
+s3 PUT unused
+s3 PUT sales
+s3 PUT sales/folder/ --data-binary ''
+s3 PUT sales/object.csv --data-binary 'an object' --header 'content-type: text/csv' --header 'x-amz-meta-owner: tests'
+id=$(begin_upload sales/completed.csv)
+s3 PUT "sales/completed.csv?partNumber=2&uploadId=$id" --data-binary 'the end'
+s3 POST "sales/completed.csv?uploadId=$id" --header 'content-type: application/xml' \
+    --data-binary "<CompleteMultipartUpload>$(part 1 < large)$(printf 'the end' | part 2)</CompleteMultipartUpload>" | grep -q '<ETag>'
+begin_upload sales/unfinished.csv > /dev/null
+fr cp data/large.bin copy.bin --dir n2 > /dev/null
+fr mv copy.bin moved.bin --dir n3 > /dev/null
 
 # A second writer session for each node, and enough log entries for a second snapshot.
 for node in n1 n2 n3; do
@@ -119,13 +154,16 @@ put n1 'never registered' unregistered.txt --copies 3 2> refused && exit 1
 grep -q n3 refused
 put n1 'the last entry' last.txt
 fr backup backups --dir n1 > /dev/null
+fr backup backups --prefix many/ --dir n1 > /dev/null
 fr ls --json --dir n1 > registered.json
 fr restore --list --json --dir n1 > deleted.json
+fr restore --list=replaced.txt --replace --json --dir n1 > replaced.json
 end KILL n1
 end KILL n2
 
 for node in n1 n2 n3; do
     rm -f $node/control.socket
+    for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
     [ "$(find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l)" = 2 ]
     [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
@@ -133,8 +171,13 @@ for node in n1 n2 n3; do
 done
 [ -n "$(find n2 -name 'foreign-*')" ]
 [ -n "$(find n3/raft -name node-id)" ]
-[ "$(wc -l < deleted.json)" = 2 ]
+grep -q deleted/large deleted.json
+grep -q deleted/small deleted.json
+[ -s replaced.json ]
+[ -n "$(find n1/files -path '*/s3/parts/*' -type f)" ]
+[ -n "$(find n1/files -name log-position)" ]
+[ -z "$(grep -rlF "$work" n1 n2 n3 backups ./*.json)" ] # no path of this machine
 [ -n "$(find n3/files/.filereplication/partial -size +1000k)" ]
 find n1 n2 n3 -type f -printf '%s %p\n'
-tar --create --sparse --format=posix n1 n2 n3 backups registered.json deleted.json | gzip -9 > "$archive"
+tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 backups {registered,deleted,replaced}.json | gzip -9 > "$archive"
 ls -l "$archive"

@@ -8,6 +8,7 @@ import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.testing.FreePorts;
 import java.io.InputStream;
 import java.net.URI;
@@ -22,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
@@ -46,10 +48,16 @@ class ReleasedCommandsTest {
         for (ExitCode code : ExitCode.values()) {
             lines.add("exit code " + code.number() + " " + code.name());
         }
-        describe(
-                "", Main.commandLine(new Streams(InputStream.nullInputStream(), System.out, System.err, false)), lines);
+        lines.addAll(commands());
 
         assertStillHasAll("commands.txt", lines);
+    }
+
+    private static List<String> commands() {
+        List<String> lines = new ArrayList<>();
+        describe(
+                "", Main.commandLine(new Streams(InputStream.nullInputStream(), System.out, System.err, false)), lines);
+        return lines;
     }
 
     private static void describe(String command, CommandLine line, List<String> lines) {
@@ -73,7 +81,7 @@ class ReleasedCommandsTest {
         });
     }
 
-    /** Runs each command of a group of two, then again while the other member is down and a file is lost. */
+    /** Runs each command of a group of two, then again while the other member is down and a file is lost, then recovers the group. */
     @Test
     void everyReleasedFieldAndHttpPathIsStillThere() throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
@@ -97,6 +105,8 @@ class ReleasedCommandsTest {
                 json("backup", home.resolve("backups").toString());
                 json("rm", "a/c.txt");
                 json("restore --from", home.resolve("backups").toString());
+                trees();
+                storedBackups();
                 json("catch-up");
                 json("status");
                 json("stat", "a/c.txt", "--timeout", "60s");
@@ -109,6 +119,7 @@ class ReleasedCommandsTest {
                 json("member remove", "n9");
                 json("member enable-format");
                 assertThat(other.http()).isNotNull();
+                aTransfer();
             }
             Files.delete(home.resolve("n1/files/a/c.txt"));
             json("verify", "--wait", "0");
@@ -123,8 +134,53 @@ class ReleasedCommandsTest {
             });
             json("stat", "a/c.txt");
         }
+        String secret = home.resolve("secret").toString();
+        json("member recover", "--force", "--id", "n1", "--peer", n1, "--secrets", secret);
 
+        assertThat(commands())
+                .filteredOn(line -> line.endsWith(" --json"))
+                .as("this test runs every command that prints JSON")
+                .allMatch(line -> fields.contains(line.replace(" --json", ": object")));
         assertStillHasAll("json.txt", fields);
+    }
+
+    private void trees() throws Exception {
+        Path tree = Files.createDirectory(home.resolve("tree"));
+        Files.writeString(tree.resolve("x"), "old");
+        json("sync", tree.toString(), "t/", "--cache", "off");
+        json("cp", "t/x", "t/y");
+        json("mv", "t/y", "t/z");
+        json("du");
+        json("put", home.resolve("source").toString(), "t/x");
+        await("the replaced file is listed")
+                .atMost(TIMEOUT)
+                .until(() -> !json("restore --replace", "--list=t/x").isEmpty());
+        json("restore --dry-run", "--replace", "t/x");
+        json(ExitCode.NOT_FOUND, "restore", "t/never");
+        Path copy = home.resolve("copy");
+        Files.createDirectories(copy.resolve("x/obstacle"));
+        json(ExitCode.FAILED, "get -r", "t/", copy.toString());
+    }
+
+    private void storedBackups() throws Exception {
+        String backups = home.resolve("backups").toString();
+        JsonObject newest = json("backup", backups).get(0);
+        json("backup --list", backups);
+        json("backup --prune", backups, "--keep", "1");
+        try (Stream<Path> files = Files.walk(Path.of(newest.get("directory").getAsString()))) {
+            Files.delete(files.filter(file -> file.endsWith("t/z")).findAny().orElseThrow());
+        }
+        json("backup --check", backups);
+    }
+
+    /** n2 needs minutes for this file. */
+    private void aTransfer() throws Exception {
+        Path large = Files.write(home.resolve("large"), new byte[8 << 20]);
+        json("put", large.toString(), "large", "--copies", "1");
+        await("the status names the transfer").atMost(TIMEOUT).untilAsserted(() -> {
+            json("status");
+            assertThat(fields).contains("status: members[].transfers[].from[] string");
+        });
     }
 
     private RunningNode start(String id, String peers, String join) throws Exception {
@@ -140,6 +196,8 @@ class ReleasedCommandsTest {
                         join,
                         NodeKeys.SECRETS,
                         home.resolve("secret").toString(),
+                        FileReplicationConfigKeys.Bandwidth.IN_KEY,
+                        "64KB",
                         NodeKeys.HTTP,
                         "127.0.0.1:" + FreePorts.next())));
     }

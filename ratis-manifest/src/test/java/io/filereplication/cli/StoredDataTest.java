@@ -1,22 +1,31 @@
 package io.filereplication.cli;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
+import io.filereplication.s3.Call;
+import io.filereplication.testing.FreePorts;
+import java.io.StringReader;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.io.TempDir;
@@ -25,7 +34,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Opens the directories of three nodes that a released build wrote and that lost their power. Every file is whole on every node,
- * the deleted files can be restored, and the group goes on. {@code write-stored-data.sh} wrote them and says what they contain.
+ * deleted files and backups can be restored, an upload can be completed, and the group goes on.
+ * {@code write-stored-data.sh} wrote them and says what they contain.
  */
 class StoredDataTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
@@ -36,10 +46,18 @@ class StoredDataTest {
     /** 0.1.0 had no backups, and its nodes made no ids. */
     private static final String FIRST_BUILD = "41f6ac2";
 
+    /** The archives before 0.3.0 have no S3 objects, no list of replaced files, and no backup of a prefix. */
+    private static final Pattern BEFORE_S3 = Pattern.compile("nodes-0\\.[12]\\.");
+
+    /** The state of the completed upload, that of the unfinished one, and its part. */
+    private static final int HIDDEN_FILES = 3;
+
     private static final List<String> NODES = List.of("n1", "n2", "n3");
 
     @TempDir
     Path home;
+
+    private final InetSocketAddress s3 = new InetSocketAddress("127.0.0.1", FreePorts.next());
 
     static List<Path> archives() throws Exception {
         try (Stream<Path> files = Files.list(RELEASED)) {
@@ -52,13 +70,14 @@ class StoredDataTest {
     void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
         unpack(archive);
         boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);
+        boolean hasS3 = !BEFORE_S3.matcher(archive.getFileName().toString()).lookingAt();
         // Another run of this test on this machine would need the same addresses.
         Path lock = Path.of(System.getProperty("java.io.tmpdir"), "file-replication-stored-data.lock");
         try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 FileLock held = channel.lock();
-                RunningNode n1 = start("n1");
-                RunningNode n2 = start("n2");
-                RunningNode n3 = isFirstBuild ? start("n3") : startWithItsStoredId("n3")) {
+                RunningNode n1 = start("n1", false);
+                RunningNode n2 = start("n2", hasS3);
+                RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId("n3")) {
             assertThat(held.isValid()).isTrue();
             List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json")));
             on("n2", "restore", paths(deleted)).succeeds();
@@ -74,7 +93,7 @@ class StoredDataTest {
                 assertThat(contents(listed)).containsAll(contents(deleted));
                 List<JsonObject> verified = json(node, "verify");
                 assertThat(verified.get(verified.size() - 1).get("whole").getAsInt())
-                        .isEqualTo(listed.size());
+                        .isEqualTo(listed.size() + (hasS3 ? HIDDEN_FILES : 0));
             }
             assertThat(home.resolve("n3/files/stranger.txt")).hasContent("not registered");
             try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
@@ -97,18 +116,107 @@ class StoredDataTest {
             if (!isFirstBuild) {
                 assertThat(json("n1", "ls", "new/n3").get(0).get("origin").getAsString())
                         .matches("n3-[a-z0-9]{5}");
-                theBackupIsRestored();
+                isRestored("data/", home.resolve("backups"));
+            }
+            if (hasS3) {
+                theReplacedVersionsAreRestored();
+                theBackupOfAPrefixIsRestored();
+                isRestored("sales/", home.resolve("backups"));
+                theObjectsAreRead();
+                theUploadIsCompleted();
             }
         }
     }
 
-    private void theBackupIsRestored() {
-        List<JsonObject> before = json("n1", "ls", "data/");
+    private void isRestored(String prefix, Path backup) {
+        List<JsonObject> before = json("n1", "ls", prefix);
         on("n1", "rm", paths(before)).succeeds();
 
-        json("n1", "restore", "--from", home.resolve("backups").toString(), "data/");
+        json("n1", "restore", "--from", backup.toString(), prefix);
 
-        assertThat(contents(json("n1", "ls", "data/"))).isNotEmpty().isEqualTo(contents(before));
+        assertThat(contents(json("n1", "ls", prefix))).isNotEmpty().isEqualTo(contents(before));
+    }
+
+    private void theReplacedVersionsAreRestored() throws Exception {
+        List<JsonObject> replaced = Said.json(Files.readString(home.resolve("replaced.json")));
+        assertThat(replaced).isNotEmpty();
+        for (JsonObject old : replaced) {
+            json(
+                    "n1",
+                    "restore",
+                    "--replace",
+                    "--from-version",
+                    old.get("version").getAsString(),
+                    "replaced.txt");
+
+            assertThat(contents(json("n1", "ls", "replaced.txt"))).isEqualTo(contents(List.of(old)));
+        }
+    }
+
+    private void theBackupOfAPrefixIsRestored() {
+        List<JsonObject> backups =
+                json("n1", "backup", "--check", home.resolve("backups").toString());
+        assertThat(backups)
+                .extracting(backup -> backup.get("prefix").getAsString())
+                .containsExactly("", "many/");
+
+        isRestored("many/", Path.of(backups.get(1).get("directory").getAsString()));
+    }
+
+    private void theObjectsAreRead() throws Exception {
+        assertThat(s3("GET", "/", "").all("Name")).contains("sales", "unused");
+        assertThat(s3("GET", "/sales?list-type=2", "").all("Key"))
+                .containsExactly("completed.csv", "folder/", "object.csv");
+        assertObject("/sales/object.csv", "an object", Call.hash("MD5", "an object"));
+        assertMultipartObject("/sales/completed.csv", "the end");
+    }
+
+    /** n1 began the upload and got its first part. */
+    private void theUploadIsCompleted() throws Exception {
+        Call.Response uploads = s3("GET", "/sales?uploads", "");
+        assertThat(uploads.all("Key")).containsExactly("unfinished.csv");
+        String upload = "/sales/unfinished.csv?uploadId=" + uploads.first("UploadId");
+        String first = s3("GET", upload, "").first("ETag");
+
+        String second =
+                s3("PUT", upload + "&partNumber=2", "a new end").headers().get("etag");
+        String part = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>";
+        s3(
+                "POST",
+                upload,
+                "<CompleteMultipartUpload>" + part.formatted(1, first) + part.formatted(2, second)
+                        + "</CompleteMultipartUpload>");
+
+        assertMultipartObject("/sales/unfinished.csv", "a new end");
+    }
+
+    private void assertMultipartObject(String target, String secondPart) throws Exception {
+        String firstPart = "a part\n".repeat(1 << 20).substring(0, 5 << 20);
+        byte[] digests = HexFormat.of().parseHex(Call.hash("MD5", firstPart) + Call.hash("MD5", secondPart));
+        assertObject(target, firstPart + secondPart, Call.hash("MD5", new String(digests, ISO_8859_1)) + "-2");
+    }
+
+    private void assertObject(String target, String content, String etag) throws Exception {
+        Call.Response object = s3("GET", target, "");
+        assertThat(object.body().equals(content))
+                .as("%s has its content", target)
+                .isTrue();
+        assertThat(object.headers())
+                .containsEntry("etag", '"' + etag + '"')
+                .containsEntry("content-type", "text/csv")
+                .containsEntry("x-amz-meta-owner", "tests");
+    }
+
+    /** Sends a request to n2 with the stored key. */
+    private Call.Response s3(String method, String target, String body) throws Exception {
+        Properties key = new Properties();
+        key.load(new StringReader(Files.readString(home.resolve("n2/s3-keys"))));
+        Call.Response response = new Call(s3, Instant.now(), method, target)
+                .key(key.getProperty("aws_access_key_id"), key.getProperty("aws_secret_access_key"))
+                .body(body)
+                .send();
+        assertThat(response.outcome()).as("%s %s", method, target).isEqualTo("200");
+        return response;
     }
 
     /** A member is well when it has applied the log. It may still pull the newest files then. */
@@ -147,9 +255,11 @@ class StoredDataTest {
         assertThat(tar.exitValue()).isZero();
     }
 
-    private RunningNode start(String id) throws Exception {
+    private RunningNode start(String id, boolean servesS3) throws Exception {
+        String address = servesS3 ? "127.0.0.1:" + s3.getPort() : "";
         return RunningNode.start(NodeSettings.of(
-                home.resolve(id), Map.of(NodeKeys.ID, id, NodeKeys.PEERS, PEERS, NodeKeys.HTTP, NodeSettings.OFF)));
+                home.resolve(id),
+                Map.of(NodeKeys.ID, id, NodeKeys.PEERS, PEERS, NodeKeys.HTTP, NodeSettings.OFF, NodeKeys.S3, address)));
     }
 
     /** The node has no id in its settings. Its list has the name of this machine in its place. */

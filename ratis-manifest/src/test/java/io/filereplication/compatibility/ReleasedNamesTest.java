@@ -9,16 +9,19 @@ import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.S3Settings;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.junit.jupiter.api.Test;
 
 /** Every setting and every metric of the released build is still there, with the same default and the same kind. */
@@ -52,10 +55,13 @@ class ReleasedNamesTest {
 
     /** The values in a node that has only the settings that it needs. Its directory is {@code /DIR}. */
     private static Map<String, Object> nodeDefaults() throws Exception {
-        NodeSettings settings =
-                NodeSettings.of(Path.of("/DIR"), Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
+        Map<String, String> needed = new HashMap<>(Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
+        NodeSettings settings = NodeSettings.of(Path.of("/DIR"), needed);
         assertThat(settings.http()).isNotNull();
-        return Map.of(
+        assertThat(settings.s3()).isNull();
+        needed.put(NodeKeys.S3, "127.0.0.1:9000");
+        S3Settings s3 = NodeSettings.of(Path.of("/DIR"), needed).s3();
+        Map<String, Object> defaults = new HashMap<>(Map.of(
                 NodeKeys.GROUP,
                 settings.group().getGroupId().getUuid(),
                 NodeKeys.CLUSTER,
@@ -72,7 +78,11 @@ class ReleasedNamesTest {
                 settings.socket(),
                 NodeKeys.HTTP,
                 settings.http().getAddress().getHostAddress() + ":"
-                        + settings.http().getPort());
+                        + settings.http().getPort()));
+        defaults.put(NodeKeys.ROLE, settings.self().getStartupRole() == RaftPeerRole.LISTENER ? "listener" : "voter");
+        defaults.put(NodeKeys.S3_KEYS, s3.keys());
+        defaults.put(NodeKeys.S3_INSECURE, s3.isInsecure());
+        return defaults;
     }
 
     @Test

@@ -29,7 +29,7 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /** A request that a test signs and sends byte by byte. Shares no code with the endpoint. Texts have one character for each byte. */
-final class Call {
+public final class Call {
     enum Form {
         SHA256(""),
         UNSIGNED("UNSIGNED-PAYLOAD"),
@@ -70,7 +70,7 @@ final class Call {
     private UnaryOperator<String> changeBody = text -> text;
 
     /** @param target already percent-encoded */
-    Call(InetSocketAddress address, Instant now, String method, String target) {
+    public Call(InetSocketAddress address, Instant now, String method, String target) {
         this.address = address;
         this.time = DateTimeFormatter.ofPattern("yyyyMMdd'T'HHmmss'Z'")
                 .withZone(ZoneOffset.UTC)
@@ -85,7 +85,7 @@ final class Call {
         return this;
     }
 
-    Call body(String text) {
+    public Call body(String text) {
         body = text;
         return this;
     }
@@ -95,7 +95,7 @@ final class Call {
         return this;
     }
 
-    Call key(String keyId, String keySecret) {
+    public Call key(String keyId, String keySecret) {
         id = keyId;
         secret = keySecret;
         return this;
@@ -191,11 +191,11 @@ final class Call {
         return previous;
     }
 
-    static String hash(String algorithm, String text) throws Exception {
+    public static String hash(String algorithm, String text) throws Exception {
         return HexFormat.of().formatHex(MessageDigest.getInstance(algorithm).digest(text.getBytes(ISO_8859_1)));
     }
 
-    Response send() throws Exception {
+    public Response send() throws Exception {
         return send(text -> text);
     }
 
@@ -206,13 +206,13 @@ final class Call {
         }
     }
 
-    record Response(int status, Map<String, String> headers, String body) {
+    public record Response(int status, Map<String, String> headers, String body) {
         /** The status, and the code of an error. */
-        String outcome() {
+        public String outcome() {
             return (status + " " + (body.contains("?>\n<Error>") ? first("Code") : "")).strip();
         }
 
-        List<String> all(String element) {
+        public List<String> all(String element) {
             return Pattern.compile("<" + element + ">([^<]*)")
                     .matcher(body)
                     .results()
@@ -220,7 +220,7 @@ final class Call {
                     .toList();
         }
 
-        String first(String element) {
+        public String first(String element) {
             return all(element).get(0);
         }
     }
