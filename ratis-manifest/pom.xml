@@ -216,8 +216,9 @@
         <executions>
           <execution>
             <!-- Programs that were written against a released build must keep working. So a new method of an interface has a default:
-                 programs implement ManifestListener, and fake FileReplication, FileChange and OpenFile. CONTRIBUTING.md has all rules. -->
-            <id>released-api</id>
+                 programs implement ManifestListener, and fake FileReplication, FileChange and OpenFile. CONTRIBUTING.md has all rules.
+                 Maven prints the id with a failure. Use no postAnalysisScript: japicmp's Groovy cannot read the classes of a new JDK. -->
+            <id>released-api-see-CONTRIBUTING.md</id>
             <phase>package</phase>
             <goals>
               <goal>cmp</goal>
@@ -243,7 +244,6 @@
                 <ignoreMissingClasses>true</ignoreMissingClasses>
                 <ignoreMissingOldVersion>false</ignoreMissingOldVersion>
                 <noAnnotations>true</noAnnotations>
-                <postAnalysisScript>${project.basedir}/src/test/resources/released/api-advice.groovy</postAnalysisScript>
               </parameter>
               <skipDiffReport>true</skipDiffReport>
               <skipHtmlReport>true</skipHtmlReport>
