@@ -57,7 +57,7 @@ class StoredDataTest {
     @TempDir
     Path home;
 
-    private final InetSocketAddress s3 = new InetSocketAddress("127.0.0.1", FreePorts.next());
+    private final InetSocketAddress s3 = new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePorts.next());
 
     static List<Path> archives() throws Exception {
         try (Stream<Path> files = Files.list(RELEASED)) {
