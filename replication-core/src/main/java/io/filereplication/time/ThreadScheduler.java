@@ -1,10 +1,12 @@
 package io.filereplication.time;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.WeakHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledFuture;
@@ -141,7 +143,11 @@ public final class ThreadScheduler implements Scheduler {
     static final class OwnThreads {
         private final String name;
         private final AtomicInteger made = new AtomicInteger();
-        private final Set<Thread> alive = ConcurrentHashMap.newKeySet();
+        /**
+         * Weak, so that threads that have ended or could not start are forgotten. Overriding {@link Thread#start} would not track them, because
+         * the executors of Java 21 do not call that method. Guarded by this.
+         */
+        private final Set<Thread> known = Collections.newSetFromMap(new WeakHashMap<>());
 
         OwnThreads(String name) {
             this.name = name;
@@ -155,46 +161,24 @@ public final class ThreadScheduler implements Scheduler {
             return newThread(body, name + "-timer");
         }
 
-        private Thread newThread(Runnable body, String threadName) {
-            alive.removeIf(thread -> thread.getState() == Thread.State.TERMINATED);
-            Thread thread = new Known(body, threadName);
+        private synchronized Thread newThread(Runnable body, String threadName) {
+            Thread thread = new Thread(body, threadName);
             thread.setDaemon(true);
+            known.add(thread);
             return thread;
         }
 
-        /** A thread that is tracked from its start. If the start fails, it is removed again, because it will never end. */
-        private final class Known extends Thread {
-            Known(Runnable body, String threadName) {
-                super(body, threadName);
-            }
-
-            @Override
-            public synchronized void start() {
-                alive.add(this);
-                boolean started = false;
-                try {
-                    super.start();
-                    started = true;
-                } finally {
-                    if (!started) {
-                        alive.remove(this);
-                    }
-                }
-            }
+        private synchronized List<Thread> known() {
+            return new ArrayList<>(known);
         }
 
-        /** Number of tracked threads. */
-        int known() {
-            return alive.size();
-        }
-
-        boolean includeCurrent() {
-            return alive.contains(Thread.currentThread());
+        synchronized boolean includeCurrent() {
+            return known.contains(Thread.currentThread());
         }
 
         void join(Duration timeout) throws InterruptedException {
             long deadline = System.nanoTime() + timeout.toNanos();
-            for (Thread thread : alive) {
+            for (Thread thread : known()) {
                 thread.join(Math.max(1, (deadline - System.nanoTime()) / 1_000_000));
                 if (thread.isAlive()) {
                     LOG.warn("{} is still running {} after its scheduler was closed", thread.getName(), timeout);

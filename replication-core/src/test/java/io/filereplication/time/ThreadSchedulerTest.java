@@ -2,12 +2,15 @@ package io.filereplication.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
@@ -118,19 +121,36 @@ class ThreadSchedulerTest {
 
     /** A thread that cannot be started must not stay in memory. */
     @Test
-    void keepsNothingOfAThreadThatWasNeverStarted() throws InterruptedException {
+    void keepsNothingOfAThreadThatWasNeverStarted() {
         ThreadScheduler.OwnThreads threads = new ThreadScheduler.OwnThreads("never-started");
-        for (int i = 0; i < 10; i++) {
-            Thread unused = threads.newWorker(() -> {});
-        }
-        assertThat(threads.known()).isZero();
+        WeakReference<Thread> thread = new WeakReference<>(threads.newWorker(() -> {}));
 
-        Thread started = threads.newWorker(() -> {});
-        started.start();
-        assertThat(threads.known()).isEqualTo(1);
-        started.join();
-        assertThatThrownBy(started::start).isInstanceOf(IllegalThreadStateException.class);
-        assertThat(threads.known()).as("threads that cannot be started").isZero();
+        await().atMost(Duration.ofSeconds(20)).until(() -> {
+            System.gc();
+            return thread.refersTo(null);
+        });
+        assertThat(threads.includeCurrent()).isFalse(); // keeps the owner reachable
+    }
+
+    @Test
+    void closeWaitsForATaskThatIsSlowToEnd() throws InterruptedException {
+        Thread closer = Thread.currentThread();
+        CountDownLatch running = new CountDownLatch(1);
+        AtomicBoolean hasEnded = new AtomicBoolean();
+        scheduler.execute(() -> {
+            running.countDown();
+            try {
+                scheduler.sleep(Duration.ofHours(1));
+            } catch (InterruptedException e) {
+                await().atMost(Duration.ofSeconds(20)).until(() -> closer.getState() == Thread.State.TIMED_WAITING);
+                hasEnded.set(true);
+            }
+        });
+        running.await();
+
+        scheduler.close();
+
+        assertThat(hasEnded).isTrue();
     }
 
     @Test
