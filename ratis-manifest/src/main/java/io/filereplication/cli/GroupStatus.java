@@ -23,12 +23,15 @@ final class GroupStatus {
     private final GroupOverview group;
     /** Empty if the node has an older build. */
     private final String name;
+    /** A UUID; empty if the node has an older build. */
+    private final String groupId;
     /** Null if only one node was asked. */
     private final @Nullable WriteOutlook writes;
 
-    private GroupStatus(GroupOverview group, String name, @Nullable WriteOutlook writes) {
+    private GroupStatus(GroupOverview group, String name, String groupId, @Nullable WriteOutlook writes) {
         this.group = group;
         this.name = name;
+        this.groupId = groupId;
         this.writes = writes;
     }
 
@@ -42,12 +45,12 @@ final class GroupStatus {
                             ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(reply.getStatus()))
                             : new MemberAnswer.Silent<>(reply.getReason()));
         }
-        return new GroupStatus(new GroupOverview(all, Set.of(), due), "", null);
+        return new GroupStatus(new GroupOverview(all, Set.of(), due), "", "", null);
     }
 
     /** Returns a copy that begins with the name of the group and, if all members were asked, says if writes go on. */
-    GroupStatus titled(String groupName, boolean isOfAll) {
-        return new GroupStatus(group, groupName, isOfAll ? WriteOutlook.of(group) : null);
+    GroupStatus titled(String groupName, String uuid, boolean isOfAll) {
+        return new GroupStatus(group, groupName, uuid, isOfAll ? WriteOutlook.of(group) : null);
     }
 
     /** See {@link GroupOverview#committedIndex}. */
@@ -154,6 +157,7 @@ final class GroupStatus {
         Map<String, Object> json =
                 ordered("committed_index", committedIndex(), "well", isHealthy(), "members", members);
         json.put("group", name.isEmpty() ? null : name);
+        json.put("group_id", groupId.isEmpty() ? null : groupId);
         json.put("writable", writes == null ? null : writes.goesOn());
         json.put("spare_voters", writes == null ? null : writes.spareVoters());
         return json;

@@ -124,7 +124,7 @@ final class StatusCommand extends ControlCommand {
                                     .setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis())))
                             .build(),
                     reply -> replies.add(reply.getMember()));
-            return GroupStatus.of(replies, due).titled(done.getGroup(), !local);
+            return GroupStatus.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
         }
     }
 }

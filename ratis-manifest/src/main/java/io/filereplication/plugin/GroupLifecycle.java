@@ -4,12 +4,16 @@ import io.filereplication.GroupId;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.upgrade.LeaderDuties;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Starts and stops the parts of a group. A node serves, pulls and writes only when its standing allows that, so the
  * parts start some time after the server. Thread-safe. Only {@link #onReplaced} blocks.
  */
 final class GroupLifecycle {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupLifecycle.class);
+
     private final GroupId group;
     private final GroupRaft raft;
     private final GroupFiles files;
@@ -43,6 +47,8 @@ final class GroupLifecycle {
     /** Starts the checks of this node's standing. Call this when the plugin was started with its server. Idempotent. */
     void start() {
         if (isStarted.compareAndSet(false, true)) {
+            // A program that joins needs the whole id. Ratis's name of a group has only its end.
+            LOG.info("{}: the group's id is {}", status.metrics().member(), group.value());
             raft.participation().start();
         }
     }

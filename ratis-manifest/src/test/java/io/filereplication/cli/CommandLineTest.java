@@ -363,6 +363,7 @@ class CommandLineTest {
         assertThat(text.out()).startsWith("Group files: writes go on; one more failure stops them");
         assertThat(text.out().lines().toList().get(2)).startsWith("n1").contains("leader", "127.0.0.1:");
         assertThat(json.out().lines()).singleElement().asString().contains("\"role\":\"leader\"", "\"catch_up_scans\"");
+        assertThat(json.out()).contains("\"group\":\"files\",\"group_id\":\"45b96339-7aa4-3d4a-8063-e0d85e4fe7a1\"");
     }
 
     /** The node closes after the first status. The reader closes the output after the error message. */

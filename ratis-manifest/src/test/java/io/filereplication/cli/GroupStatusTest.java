@@ -131,9 +131,9 @@ class GroupStatusTest {
     void theFirstLineNamesTheGroupAndJudgesWritesOnlyIfAllMembersWereAsked() {
         GroupStatus group = GroupStatus.of(List.of(member(status("n1", 100, null, "n1", "n2", "n3"))), -1);
 
-        assertThat(group.titled("sales", true).lines(false).get(0)).startsWith("Group sales: writes have stopped");
-        assertThat(group.titled("sales", true).lines(true).get(0))
-                .endsWith("\"group\":\"sales\",\"writable\":false,\"spare_voters\":0}");
-        assertThat(group.titled("sales", false).lines(false).get(0)).isEqualTo("Group sales");
+        assertThat(group.titled("sales", "", true).lines(false).get(0)).startsWith("Group sales: writes have stopped");
+        assertThat(group.titled("sales", "", true).lines(true).get(0))
+                .endsWith("\"group\":\"sales\",\"group_id\":null,\"writable\":false,\"spare_voters\":0}");
+        assertThat(group.titled("sales", "", false).lines(false).get(0)).isEqualTo("Group sales");
     }
 }

@@ -143,6 +143,7 @@ public final class Requests {
         }
         return Conversation.done(ExitCode.OK, Map.of()).toBuilder()
                 .setGroup(groupName)
+                .setGroupId(node.group().id().getUuid().toString())
                 .build();
     }
 
