@@ -16,7 +16,7 @@ public final class PrometheusText {
     /** The content type of an HTTP response with this text. */
     public static final String CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-    private static final String PREFIX = "file_replication_";
+    static final String PREFIX = "file_replication_";
 
     private final StringBuilder text = new StringBuilder();
 
@@ -24,14 +24,12 @@ public final class PrometheusText {
 
     /** Returns the metrics of {@code groups} as text. Each group may occur only once. */
     public static String of(Collection<GroupMetrics> groups) {
+        return ofSamples(groups.stream().map(Sample::of).toList());
+    }
+
+    static String ofSamples(List<Sample> groups) {
         PrometheusText written = new PrometheusText();
-        Map<Map<String, String>, Observation> seen = new LinkedHashMap<>();
-        groups.forEach(group -> seen.put(
-                labels(
-                        "node", group.member().getPeerId().toString(),
-                        "group", group.member().getGroupId().toString()),
-                group.observe()));
-        Catalogue.all().forEach(metric -> written.family(metric, seen));
+        Catalogue.all().forEach(metric -> written.family(metric, groups));
         return written.text.toString();
     }
 
@@ -41,23 +39,22 @@ public final class PrometheusText {
         return metric.description().kind() == Metric.Kind.COUNTER ? name + "_total" : name;
     }
 
-    private void family(Metric metric, Map<Map<String, String>, Observation> seen) {
+    private void family(Metric metric, List<Sample> groups) {
         String name = nameOf(metric);
         Metric.Description description = metric.description();
         text.append("# HELP ").append(name).append(' ');
         escape(description.meaning(), false);
         text.append("\n# TYPE ").append(name).append(' ');
         text.append(description.kind().name().toLowerCase(Locale.ROOT)).append('\n');
-        seen.forEach((labels, observation) -> {
-            if (metric instanceof Metric.Durations durations) {
-                histogram(name, labels, durations.counts().apply(observation.now()));
-            } else if (metric instanceof Metric.Numbers numbers) {
-                numbers.values().apply(observation).entrySet().stream()
-                        .sorted(Comparator.comparing(entry -> entry.getKey().toString()))
-                        .forEach(entry ->
-                                sample(name, with(labels, description.labels(), entry.getKey()), entry.getValue()));
+        for (Sample group : groups) {
+            DurationCounts counts = group.durations().get(metric.name());
+            if (counts != null) {
+                histogram(name, group.labels(metric, List.of()), counts);
             }
-        });
+            group.numbersOf(metric).entrySet().stream()
+                    .sorted(Comparator.comparing(entry -> entry.getKey().toString()))
+                    .forEach(entry -> sample(name, group.labels(metric, entry.getKey()), entry.getValue()));
+        }
     }
 
     private void histogram(String name, Map<String, String> labels, DurationCounts counts) {
@@ -89,22 +86,9 @@ public final class PrometheusText {
                 : Long.toString(value.longValue());
     }
 
-    private static Map<String, String> labels(String first, String firstValue, String second, String secondValue) {
-        Map<String, String> labels = new LinkedHashMap<>();
-        labels.put(first, firstValue);
-        labels.put(second, secondValue);
-        return labels;
-    }
-
     private static Map<String, String> withBound(Map<String, String> labels, String bound) {
-        return with(labels, List.of("le"), List.of(bound));
-    }
-
-    private static Map<String, String> with(Map<String, String> labels, List<String> names, List<String> values) {
         Map<String, String> more = new LinkedHashMap<>(labels);
-        for (int i = 0; i < names.size(); i++) {
-            more.put(names.get(i), values.get(i));
-        }
+        more.put("le", bound);
         return more;
     }
 

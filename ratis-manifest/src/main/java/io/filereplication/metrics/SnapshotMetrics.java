@@ -2,7 +2,9 @@ package io.filereplication.metrics;
 
 import io.filereplication.snapshot.SnapshotDownload;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 import org.apache.ratis.metrics.MetricRegistries;
@@ -12,7 +14,8 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 
 /**
  * Metrics of the snapshots that are transferred as files. Groups with file replication report them with their other
- * metrics. For all other groups, an instance of this class registers them with Ratis.
+ * metrics. For all other groups, an instance of this class registers them with Ratis, and
+ * {@link NodeMetrics} exports them.
  */
 public final class SnapshotMetrics implements AutoCloseable {
     /** The application name of all our metrics in Ratis's registries. */
@@ -44,16 +47,31 @@ public final class SnapshotMetrics implements AutoCloseable {
                     "",
                     Numbers::installations));
 
+    private final RaftGroupMemberId member;
+    private final Supplier<Numbers> numbers;
     private final MetricRegistryInfo info;
 
     /** Registers the metrics of a group without file replication. */
     public SnapshotMetrics(RaftGroupMemberId member, Supplier<Numbers> numbers) {
+        this.member = member;
+        this.numbers = numbers;
         info = new MetricRegistryInfo(
                 member.toString(), APPLICATION, COMPONENT, "Metrics of snapshots between members");
         RatisMetricRegistry registry = MetricRegistries.global().create(info);
         for (Definition each : DEFINITIONS) {
             registry.gauge(each.name(), () -> () -> each.value(numbers.get()));
         }
+    }
+
+    RaftGroupMemberId member() {
+        return member;
+    }
+
+    Sample sample() {
+        Numbers now = numbers.get();
+        Map<String, Map<List<String>, Number>> values = new HashMap<>();
+        DEFINITIONS.forEach(each -> values.put(each.name(), Map.of(List.of(), each.value(now))));
+        return new Sample(member, values, Map.of());
     }
 
     private static Definition gauge(String name, String meaning, String act, ToLongFunction<Numbers> reader) {

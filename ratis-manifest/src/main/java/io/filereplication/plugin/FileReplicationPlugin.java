@@ -9,7 +9,7 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.Standing;
-import io.filereplication.metrics.PrometheusText;
+import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.snapshot.SnapshotDownload;
@@ -312,10 +312,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * The metrics of all groups in Prometheus's text format 0.0.4. They are also in Ratis's registries. Never blocks.
+     * The metrics of all groups in Prometheus's text format 0.0.4. A group that has shipped snapshots and no files has only
+     * the metrics of its snapshots. They are also in Ratis's registries, and {@link FileReplicationMetrics} brings them to Micrometer.
+     * Never blocks.
      */
     public String prometheusMetrics() {
-        return PrometheusText.of(groups.metrics());
+        return metrics().prometheusText();
+    }
+
+    NodeMetrics metrics() {
+        return shared.metrics();
     }
 
     /**

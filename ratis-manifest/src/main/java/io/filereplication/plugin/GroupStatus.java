@@ -87,6 +87,7 @@ final class GroupStatus {
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
+        context.own(context.node().metrics().add(metrics));
         members = new Members(
                 self,
                 local::node,

@@ -3,7 +3,6 @@ package io.filereplication.plugin;
 import io.filereplication.StorageException;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
-import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.workaround.LeftOverGroup;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -132,12 +131,6 @@ final class GroupTable {
     GroupParts find(RaftGroupId id) {
         ReplicatedGroup group = handle(id);
         return group == null ? null : group.parts();
-    }
-
-    synchronized List<GroupMetrics> metrics() {
-        return open.values().stream()
-                .map(group -> group.parts().status().metrics())
-                .toList();
     }
 
     /** Decides about the group's Raft RPCs; null for another group. */

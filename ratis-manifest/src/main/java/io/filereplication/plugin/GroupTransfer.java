@@ -158,7 +158,9 @@ abstract class GroupTransfer implements SnapshotShipping.State {
             files = sending;
             // The metrics of a group with files include those of its snapshots.
             if (replicated == null) {
-                closer.add(new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
+                SnapshotMetrics metrics = closer.add(
+                        new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
+                closer.add(node.metrics().add(metrics));
             }
             // Closed first, so that no task meets a closed store.
             closer.add(scheduler);

@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.SharedThreads;
@@ -37,6 +38,7 @@ final class SharedParts implements AutoCloseable {
     private final ThreadPoolExecutor responders;
     private final SharedThreads groupThreads;
     private final WorkerPool applicationThreads;
+    private final NodeMetrics metrics;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
@@ -70,6 +72,7 @@ final class SharedParts implements AutoCloseable {
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
             secretsThread.execute(ServerSessions::loadAlgorithms);
             secretsThread.execute(this::watchSecrets);
+            metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             isComplete = true;
         } finally {
             if (!isComplete) {
@@ -146,7 +149,7 @@ final class SharedParts implements AutoCloseable {
         return responders;
     }
 
-    /** The threads of all groups' schedulers. They end with the last group. */
+    /** The threads of all groups' schedulers. An idle group has none. */
     SharedThreads groupThreads() {
         return groupThreads;
     }
@@ -156,8 +159,13 @@ final class SharedParts implements AutoCloseable {
         return applicationThreads;
     }
 
+    NodeMetrics metrics() {
+        return metrics;
+    }
+
     @Override
     public void close() {
+        metrics.close();
         applicationThreads.releaseIdleWorkers();
         responders.shutdownNow();
         secretsThread.close();

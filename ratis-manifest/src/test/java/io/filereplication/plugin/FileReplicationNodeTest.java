@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
@@ -13,6 +14,9 @@ import io.filereplication.InvalidFilePathException;
 import io.filereplication.OpenFile;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -77,6 +81,24 @@ class FileReplicationNodeTest {
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isTrue();
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isFalse();
         }
+    }
+
+    @Test
+    void micrometerIsBoundBeforeTheStartAndLosesTheMetersWithTheNode() throws Exception {
+        MeterRegistry registry = new SimpleMeterRegistry();
+        try (FileReplicationNode node = builder().build()) {
+            new FileReplicationMetrics(node).bindTo(registry);
+            Gauge entries = registry.get("file.replication.manifest.entries")
+                    .tags("node", "n1", "group", groupId.toString())
+                    .gauge();
+            assertThat(entries.value()).isZero();
+
+            node.start();
+            node.files().put(FilePath.of("a"), Files.writeString(directory.resolve("a"), "a"), Attributes.NONE);
+
+            await().atMost(Duration.ofMinutes(1)).until(() -> entries.value() == 1);
+        }
+        assertThat(registry.getMeters()).isEmpty();
     }
 
     @Test

@@ -5,10 +5,14 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import io.filereplication.Checkpoints;
 import io.filereplication.SnapshotId;
+import io.filereplication.testing.PrometheusParser;
 import io.filereplication.wire.ClusterSecrets;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -22,11 +26,14 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Calls of {@code openSnapshots} that cannot work, on a server that is not started. */
 class OpenSnapshotsTest {
@@ -142,6 +149,31 @@ class OpenSnapshotsTest {
         assertThat(hasMetrics()).isFalse();
         // A server that is closed after the plugin takes a last snapshot.
         assertThat(forgotten.takeSnapshot(() -> 7L)).isEqualTo(7);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aGroupWithoutFilesHasTheMetricsOfItsSnapshotsUntilItIsClosed(boolean isWrapped) throws Exception {
+        build(true);
+        StateMachine wrapped = isWrapped ? plugin.wrap(group, new BaseStateMachine()) : null;
+        MeterRegistry registry = new SimpleMeterRegistry();
+        try (AutoCloseable snapshots = isWrapped ? wrapped : open()) {
+            if (isWrapped) {
+                wrapped.initialize(server, group, storage);
+            }
+            new FileReplicationMetrics(plugin).bindTo(registry);
+
+            assertThat(PrometheusParser.parse(plugin.prometheusMetrics()).values())
+                    .flatExtracting(family -> family.samples().keySet())
+                    .hasSize(5)
+                    .contains(new PrometheusParser.Series(
+                            "file_replication_snapshot_installations_total",
+                            Map.of("node", "n1", "group", group.toString())));
+            assertThat(registry.getMeters())
+                    .hasSize(5)
+                    .allMatch(meter -> group.toString().equals(meter.getId().getTag("group")));
+        }
+        assertThat(plugin.prometheusMetrics()).doesNotContain(group.toString());
     }
 
     private boolean hasMetrics() {

@@ -1,0 +1,43 @@
+package io.filereplication.plugin;
+
+import io.filereplication.metrics.MicrometerExport;
+import io.filereplication.metrics.NodeMetrics;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.binder.MeterBinder;
+import java.util.Objects;
+
+/**
+ * The metrics of a plugin or a node as meters of Micrometer. In Spring Boot, a bean of this type brings them to Actuator. Elsewhere:
+ *
+ * <pre>{@code
+ * new FileReplicationMetrics(plugin).bindTo(registry);
+ * }</pre>
+ *
+ * <p>Needs {@code io.micrometer:micrometer-core} 1.15 or newer, which the program brings. No other public type of the API uses
+ * Micrometer. In Micrometer's Prometheus registry, names and labels are those of {@link FileReplicationPlugin#prometheusMetrics()}.
+ *
+ * <p>The plugin owns the meters, so this object need not be kept or closed. The meters of groups and peers appear and disappear within
+ * 5 s, and all are removed when the plugin or the node is closed. Thread-safe.
+ */
+public final class FileReplicationMetrics implements MeterBinder {
+    private final NodeMetrics metrics;
+
+    /** The metrics of all groups of {@code plugin}, also of those that have shipped snapshots and no files. */
+    public FileReplicationMetrics(FileReplicationPlugin plugin) {
+        metrics = Objects.requireNonNull(plugin, "plugin").metrics();
+    }
+
+    /** The metrics of the group of {@code node}. */
+    public FileReplicationMetrics(FileReplicationNode node) {
+        this(Objects.requireNonNull(node, "node").plugin());
+    }
+
+    /**
+     * Registers the meters, before or after the server has started. Timers count from this call on. Does nothing if the registry has the
+     * meters of this plugin already, or if the plugin is closed.
+     */
+    @Override
+    public void bindTo(MeterRegistry registry) {
+        MicrometerExport.bind(metrics, Objects.requireNonNull(registry, "registry"));
+    }
+}
