@@ -96,6 +96,33 @@ class RatisArchitectureTest {
                 .check(CLASSES);
     }
 
+    /** Micrometer is optional, so no class that every program loads may need it. */
+    @Test
+    void onlyTheBinderUsesMicrometer() {
+        String binder = ROOT + "\\.(plugin\\.FileReplicationMetrics|metrics\\.MicrometerExport)(\\$.*)?";
+        noClasses()
+                .that()
+                .haveNameNotMatching(binder)
+                .should()
+                .dependOnClassesThat()
+                .haveNameMatching("io\\.micrometer\\..*|" + binder)
+                .check(CLASSES);
+    }
+
+    /** {@code PrivateAccess} looks its members up at the start, and reports the missing ones. */
+    @Test
+    void onlyOneClassOpensPrivateMembers() {
+        noClasses()
+                .that()
+                .haveNameNotMatching(".*\\.workaround\\.PrivateAccess(\\$.*)?")
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "opens a private member",
+                        call -> Set.of("setAccessible", "trySetAccessible", "privateLookupIn")
+                                .contains(call.getName())))
+                .check(CLASSES);
+    }
+
     @Test
     void usesTheProtobufAndNettyThatRatisBrings() {
         noClasses()

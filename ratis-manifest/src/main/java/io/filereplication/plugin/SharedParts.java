@@ -10,6 +10,7 @@ import io.filereplication.time.WorkerPool;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
+import io.filereplication.workaround.PrivateAccess;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
@@ -48,6 +49,7 @@ final class SharedParts implements AutoCloseable {
             RaftProperties properties,
             Parameters parameters,
             ReplicationSettings settings) {
+        PrivateAccess.warn(self);
         this.self = self;
         this.clusterName = clusterName;
         this.properties = properties;

@@ -14,6 +14,7 @@ import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Ticker;
+import io.filereplication.workaround.PrivateAccess;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -243,6 +244,7 @@ public final class LocalStatus {
         } else if (division != null && division.getInfo().getLeaderId() == null) {
             problems.add("No leader is known: check that a majority of the members runs");
         }
+        problems.addAll(PrivateAccess.problems());
         return problems;
     }
 

@@ -1,6 +1,5 @@
 package io.filereplication.workaround;
 
-import java.lang.reflect.Method;
 import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.stream.Stream;
@@ -13,8 +12,6 @@ import org.apache.ratis.server.leader.FollowerInfo;
 import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Completes the addition of a listener, which Ratis 3.3.0 leaves unfinished on both sides. Not for programs.
@@ -26,11 +23,9 @@ import org.slf4j.LoggerFactory;
  *       the next election.
  * </ul>
  *
- * <p>Ratis has no API for either state. If a version of Ratis has other private methods, a restart of the server has the same effect.
+ * <p>Ratis has no API for either state. If a version of Ratis has other private methods, {@link PrivateAccess} reports that.
  */
 public final class ListenerFix {
-    private static final Logger LOG = LoggerFactory.getLogger(ListenerFix.class);
-
     private ListenerFix() {}
 
     /** Call this about once a second. Never blocks: {@code worker} waits for the lock of the server. */
@@ -46,21 +41,19 @@ public final class ListenerFix {
         if (division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).isEmpty()) {
             return;
         }
-        try {
-            Object leader = ((Optional<?>) call(call(division, "getRole"), "getLeaderState")).orElse(null);
+        PrivateAccess.LISTENER_STAGING.use(division, ratis -> {
+            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "getRole"), "getLeaderState")).orElse(null);
             if (leader == null) {
                 return;
             }
-            for (Object appender : ((Stream<?>) call(leader, "getLogAppenders")).toList()) {
+            for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
                 FollowerInfo follower = ((LogAppender) appender).getFollower();
                 // Read after the appender. An older configuration could name a node that is now staged as a voter.
                 if (division.getRaftConf().getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
-                    var unused = call(follower, "catchUp");
+                    var unused = ratis.call(follower, "catchUp");
                 }
             }
-        } catch (ReflectiveOperationException | RuntimeException e) {
-            LOG.debug("{} cannot end the staging of its listeners", division.getMemberId(), e);
-        }
+        });
     }
 
     /** Returns the role that the configuration gives this server, or null if no change is due. A voter of a joint configuration votes. */
@@ -80,31 +73,18 @@ public final class ListenerFix {
     }
 
     private static void takeRole(RaftServer.Division division) {
-        try {
+        PrivateAccess.LISTENER_ROLE.use(division, ratis -> {
             synchronized (division) {
                 RaftPeerRole role = dueRole(division);
                 if (role == RaftPeerRole.LISTENER
                         && division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING) {
                     // A leader without this fix would never end that state, in which the server rejects status
                     // requests.
-                    method(division, "startAsPeer", RaftPeerRole.class).invoke(division, role);
+                    var unused = ratis.call(division, "startAsPeer", role);
                 } else if (role != null) {
-                    method(division, "setRole", RaftPeerRole.class, Object.class)
-                            .invoke(division, role, "its configuration");
+                    var unused = ratis.call(division, "setRole", role, "its configuration");
                 }
             }
-        } catch (ReflectiveOperationException | RuntimeException e) {
-            LOG.debug("{} cannot change its role", division.getMemberId(), e);
-        }
-    }
-
-    private static Object call(Object owner, String name) throws ReflectiveOperationException {
-        return method(owner, name).invoke(owner);
-    }
-
-    private static Method method(Object owner, String name, Class<?>... parameters) throws NoSuchMethodException {
-        Method method = owner.getClass().getDeclaredMethod(name, parameters);
-        method.setAccessible(true);
-        return method;
+        });
     }
 }

@@ -34,6 +34,7 @@ class RunbookTest {
                     n1: 2 missing files do not fit on this disk: free some    | the-disk-is-full
                     n1: Paths that are blocked on this disk: 1. Remove what   | a-path-is-blocked
                     n1: The Raft log cannot be written: No space left         | a-node-ends-by-itself
+                    n1: A workaround for Ratis is off, because RoleInfo.get   | a-workaround-for-ratis-is-off
                     n1: No leader for 12 s: check that a majority runs        | there-is-no-leader
                     """)
     void aProblemLeadsToItsSection(String problem, String section) {

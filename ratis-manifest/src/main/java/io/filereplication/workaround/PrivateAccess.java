@@ -1,0 +1,167 @@
+package io.filereplication.workaround;
+
+import io.filereplication.NodeId;
+import java.lang.reflect.AccessibleObject;
+import java.lang.reflect.Field;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The private members of Ratis that one workaround uses. Not for programs.
+ *
+ * <p>All reflection into Ratis is declared here, and looked up when the first plugin is built. If a member is missing, the workaround is
+ * off, and the log and the status say so. The state is static, because it depends only on the class path. Thread-safe.
+ */
+public final class PrivateAccess {
+    private static final Logger LOG = LoggerFactory.getLogger(PrivateAccess.class);
+
+    static final PrivateAccess LISTENER_STAGING = new PrivateAccess(
+            "while a newly added listener is down, no member can be added until another leader is elected",
+            "restart the leader after you have added a listener",
+            method("RaftServerImpl", "getRole", Object.class),
+            method("RoleInfo", "getLeaderState", Optional.class),
+            method("LeaderStateImpl", "getLogAppenders", Stream.class),
+            method("FollowerInfoImpl", "catchUp", void.class));
+
+    static final PrivateAccess LISTENER_ROLE = new PrivateAccess(
+            "a running member does not change between voter and listener, and may close its group",
+            "restart a member after its role has changed",
+            method("RaftServerImpl", "startAsPeer", void.class, RaftPeerRole.class),
+            method("RaftServerImpl", "setRole", void.class, RaftPeerRole.class, Object.class));
+
+    static final PrivateAccess INITIAL_PEERS = new PrivateAccess(
+            "a group that is older than the plugin does not get the data stream addresses of its RaftGroup",
+            "call setDataStreamAddresses on the plugin's builder",
+            field("RaftServerImpl", "state", Object.class),
+            field("ServerState", "configurationManager", Object.class),
+            field("ConfigurationManager", "initialConf", RaftConfiguration.class));
+
+    private static final List<PrivateAccess> ALL = List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS);
+
+    private final String consequence;
+    private final String wayOut;
+    private final Map<String, AccessibleObject> members = new HashMap<>();
+    private final AtomicReference<@Nullable String> problem = new AtomicReference<>();
+    private final AtomicBoolean hasRatisThrown = new AtomicBoolean();
+
+    /** A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server. */
+    private record Member(
+            String owner,
+            String name,
+            Class<?> type,
+            @Nullable List<Class<?>> parameters) {
+        AccessibleObject find() throws ReflectiveOperationException {
+            // Derived from a class, so that it is right after a program has relocated Ratis.
+            Class<?> declaring = Class.forName(
+                    RaftServer.class.getPackageName() + ".impl." + owner, false, RaftServer.class.getClassLoader());
+            AccessibleObject found = parameters == null
+                    ? declaring.getDeclaredField(name)
+                    : declaring.getDeclaredMethod(name, parameters.toArray(new Class<?>[0]));
+            Class<?> actual = found instanceof Field field ? field.getType() : ((Method) found).getReturnType();
+            if (!type.isAssignableFrom(actual)) {
+                throw new ReflectiveOperationException("Its type is " + actual.getName());
+            }
+            found.setAccessible(true);
+            return found;
+        }
+    }
+
+    /** Code that uses the members. */
+    interface Use {
+        void run(PrivateAccess ratis) throws ReflectiveOperationException;
+    }
+
+    private PrivateAccess(String consequence, String wayOut, Member... needed) {
+        this.consequence = consequence;
+        this.wayOut = wayOut;
+        for (Member member : needed) {
+            try {
+                members.put(member.name(), member.find());
+            } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+                LOG.debug("Cannot use {}", member, e);
+                var unused = switchOff(member.owner() + "." + member.name() + " is missing or inaccessible");
+            }
+        }
+    }
+
+    private static Member method(String owner, String name, Class<?> result, Class<?>... parameters) {
+        return new Member(owner, name, result, List.of(parameters));
+    }
+
+    private static Member field(String owner, String name, Class<?> type) {
+        return new Member(owner, name, type, null);
+    }
+
+    /** Logs each of the {@link #problems}. Call this once when a node is built. */
+    public static void warn(NodeId self) {
+        problems().forEach(each -> LOG.warn("{}: {}", self, each));
+    }
+
+    /** Returns one sentence for each workaround that is off, with the consequence and the way out. Never blocks. */
+    public static List<String> problems() {
+        return ALL.stream()
+                .map(access -> access.problem.get())
+                .filter(Objects::nonNull)
+                .toList();
+    }
+
+    /** Returns false if the workaround was off already. */
+    private boolean switchOff(String reason) {
+        return problem.compareAndSet(
+                null,
+                "A workaround for Ratis is off, because " + reason + ": " + consequence + ". Use Ratis 3.3.0, or "
+                        + wayOut);
+    }
+
+    /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. */
+    void use(RaftServer.Division division, Use use) {
+        if (problem.get() != null) {
+            return;
+        }
+        try {
+            use.run(this);
+        } catch (InvocationTargetException e) {
+            onThrown(division, e);
+        } catch (ReflectiveOperationException | ClassCastException | IllegalArgumentException e) {
+            if (switchOff("its use has failed with " + e.getClass().getSimpleName())) {
+                LOG.warn("{}: {}", division.getMemberId(), problem.get(), e);
+            }
+        } catch (RuntimeException e) {
+            onThrown(division, e);
+        }
+    }
+
+    /** The reflection has worked, but Ratis has thrown, as a closing server may. The next use may succeed. */
+    private void onThrown(RaftServer.Division division, Exception failure) {
+        if (hasRatisThrown.compareAndSet(false, true)) {
+            LOG.warn(
+                    "{}: Ratis has rejected a workaround. If that lasts, {}: {}",
+                    division.getMemberId(),
+                    consequence,
+                    wayOut,
+                    failure);
+        } else {
+            LOG.debug("{}: Ratis has rejected a workaround", division.getMemberId(), failure);
+        }
+    }
+
+    /** Calls the method, or reads the field, that was declared with this name. */
+    Object call(Object owner, String name, Object... arguments) throws ReflectiveOperationException {
+        AccessibleObject member = Objects.requireNonNull(members.get(name), name);
+        return member instanceof Field field ? field.get(owner) : ((Method) member).invoke(owner, arguments);
+    }
+}

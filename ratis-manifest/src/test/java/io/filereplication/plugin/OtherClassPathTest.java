@@ -1,0 +1,159 @@
+package io.filereplication.plugin;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.PrivateAccess;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have other names. */
+class OtherClassPathTest {
+    private static final String GROUP = "b5a1e6e0-0000-4000-8000-000000000001";
+    private static final ClassLoader OTHER = new OtherClassPath();
+
+    private static List<String> problems;
+    private static List<String> log;
+
+    /** Loads this library and Ratis anew. The libraries that Ratis has shaded are shared, because they load native code. */
+    private static final class OtherClassPath extends ClassLoader {
+        OtherClassPath() {
+            super(OtherClassPathTest.class.getClassLoader());
+        }
+
+        @Override
+        protected synchronized Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
+            if (name.startsWith("io.micrometer.")) {
+                throw new ClassNotFoundException(name);
+            }
+            if (!name.matches("(io\\.filereplication|org\\.apache\\.ratis(?!\\.thirdparty))\\..*")) {
+                return super.loadClass(name, resolve);
+            }
+            Class<?> loaded = findLoadedClass(name);
+            if (loaded != null) {
+                return loaded;
+            }
+            try (InputStream in = getResourceAsStream(name.replace('.', '/') + ".class")) {
+                if (in == null) {
+                    throw new ClassNotFoundException(name);
+                }
+                String code = new String(in.readAllBytes(), ISO_8859_1);
+                if (name.startsWith("org.apache.ratis.server.impl.")) {
+                    code = code.replace("catchUp", "catchOn").replace("initialConf", "initialKonf");
+                }
+                return defineClass(name, code.getBytes(ISO_8859_1), 0, code.length());
+            } catch (IOException e) {
+                throw new ClassNotFoundException(name, e);
+            }
+        }
+    }
+
+    /** Puts a file, and returns the problems of the status. */
+    public static final class Program implements Callable<List<String>> {
+        private final Path directory;
+        private final RaftPeer self;
+
+        public Program(Path directory, int raftPort, int streamPort) {
+            this.directory = directory;
+            self = RaftPeer.newBuilder()
+                    .setId("other")
+                    .setAddress("127.0.0.1:" + raftPort)
+                    .setDataStreamAddress("127.0.0.1:" + streamPort)
+                    .build();
+        }
+
+        @Override
+        public List<String> call() throws Exception {
+            try (FileReplicationNode node = FileReplicationNode.newBuilder()
+                    .setPeer(self)
+                    .setGroup(RaftGroup.valueOf(RaftGroupId.valueOf(UUID.fromString(GROUP)), self))
+                    .setStorageRoot(directory.resolve("files"))
+                    .setRaftDirectory(directory.resolve("raft"))
+                    .setSecrets(ClusterSecrets.of("test", new byte[32]))
+                    .build()) {
+                node.start();
+                node.files().put(FilePath.of("a"), Files.writeString(directory.resolve("a"), "a"), Attributes.NONE);
+                assertThat(node.plugin().prometheusMetrics()).contains("file_replication_missing{");
+                return node.group().members().here().problems();
+            }
+        }
+    }
+
+    @BeforeAll
+    @SuppressWarnings("unchecked")
+    static void run(@TempDir Path directory) throws Exception {
+        ByteArrayOutputStream written = new ByteArrayOutputStream();
+        PrintStream standardError = System.err;
+        ClassLoader before = Thread.currentThread().getContextClassLoader();
+        System.setErr(new PrintStream(written, true, UTF_8));
+        Thread.currentThread().setContextClassLoader(OTHER);
+        try {
+            problems = ((Callable<List<String>>) OTHER.loadClass(Program.class.getName())
+                            .getConstructor(Path.class, int.class, int.class)
+                            .newInstance(directory, FreePorts.next(), FreePorts.next()))
+                    .call();
+        } finally {
+            Thread.currentThread().setContextClassLoader(before);
+            System.setErr(standardError);
+            standardError.print(written.toString(UTF_8));
+        }
+        log = written.toString(UTF_8).lines().toList();
+    }
+
+    /** The group has no listener, so the first of these workarounds was never used. */
+    @Test
+    void eachWorkaroundThatLacksAMemberIsInTheStatusAndOnceInTheLog() {
+        assertThat(problems)
+                .filteredOn(problem -> problem.startsWith("A workaround for Ratis is off"))
+                .satisfiesExactly(
+                        first -> assertThat(first)
+                                .contains("FollowerInfoImpl.catchUp", "no member can be added", "restart the leader")
+                                .contains("Use Ratis " + RatisVersion.TESTED),
+                        second -> assertThat(second)
+                                .contains("ConfigurationManager.initialConf", "setDataStreamAddresses"))
+                .allSatisfy(problem -> assertThat(log)
+                        .filteredOn(line -> line.endsWith(problem))
+                        .singleElement()
+                        .asString()
+                        .contains("WARN"));
+    }
+
+    @Test
+    void ourOwnRatisHasEveryMember() {
+        assertThat(PrivateAccess.problems()).isEmpty();
+    }
+
+    @Test
+    void theLogHasTheWholeIdOfTheGroup() {
+        assertThat(log).anyMatch(line -> line.endsWith("other@group-000000000001: the group's id is " + GROUP));
+    }
+
+    /** Spring does this with the class of each bean. It resolves every type in a signature, also of private members. */
+    @Test
+    void aFrameworkCanIntrospectTheClassesWithoutMicrometer() throws Exception {
+        for (Class<?> bean : List.of(FileReplicationPlugin.class, FileReplicationNode.class, ReplicatedGroup.class)) {
+            Class<?> loaded = OTHER.loadClass(bean.getName());
+            assertThat(List.of(
+                            loaded.getDeclaredMethods(), loaded.getDeclaredFields(), loaded.getDeclaredConstructors()))
+                    .allSatisfy(members -> assertThat(members).isNotEmpty());
+        }
+    }
+}
