@@ -75,18 +75,19 @@ final class BackupCommand extends ControlCommand {
     @Option(
             names = "--prefix",
             paramLabel = "PREFIX",
-            description = "Only files whose paths begin with PREFIX, such as 'sales/'.")
-    private String prefix = "";
+            description =
+                    "Only files whose paths begin with PREFIX, such as 'sales/'. With --prune: only the backups of this prefix; '' for those of all files.")
+    private @Nullable String givenPrefix;
 
     @Option(
             names = "--keep",
             paramLabel = "N",
             description =
-                    "After the backup, deletes all but the newest N of each cluster and prefix. The newest one that has files "
+                    "After the backup, deletes all but the newest N of the same cluster and prefix. The newest one that has files "
                             + "and is intact always stays.")
     private @Nullable Integer keep;
 
-    @Option(names = "--prune", description = "Only deletes, as --keep says.")
+    @Option(names = "--prune", description = "Only deletes: all but the newest N of each cluster and prefix.")
     private boolean prune;
 
     @Option(names = "--dry-run", description = "With --prune: names the backups that would be deleted.")
@@ -113,8 +114,18 @@ final class BackupCommand extends ControlCommand {
         if (check) {
             return stored.check();
         }
+        if (keep != null && !prune && "".equals(givenPrefix)) {
+            streams.err()
+                    .println(
+                            "--prefix is empty, perhaps because a variable is: this is a backup of all files, and --keep"
+                                    + " prunes the backups of all files");
+        }
         Path written = prune ? null : write(backups);
-        return keep == null ? ExitCode.OK.number() : stored.prune(keep, written, dryRun);
+        return keep == null ? ExitCode.OK.number() : stored.prune(keep, givenPrefix, written, dryRun);
+    }
+
+    private String prefix() {
+        return givenPrefix == null ? "" : givenPrefix;
     }
 
     private void requireOneTask() throws CommandFailure {
@@ -129,8 +140,10 @@ final class BackupCommand extends ControlCommand {
                             + " --prefix chooses files, and 'restore --from' restores them";
         } else if (tasks > 1) {
             mistake = "Give only one of --list, --check and --prune";
-        } else if (tasks == 1 && (local || !prefix.isEmpty())) {
-            mistake = "--local and --prefix are for a new backup: leave them out";
+        } else if (tasks == 1 && (local || (!prune && !prefix().isEmpty()))) {
+            mistake = local
+                    ? "--local is for a new backup: leave it out"
+                    : "--prefix is for a new backup and for --prune: leave it out";
         } else if (keep != null && (list || check)) {
             mistake = "--keep deletes backups, which --list and --check never do: leave it out";
         } else if (keep != null && keep < 1) {
@@ -139,7 +152,7 @@ final class BackupCommand extends ControlCommand {
             mistake = "--prune needs the number of backups that stay: add --keep N";
         } else if (dryRun && !prune) {
             mistake = "--dry-run is for pruning: add --prune --keep N";
-        } else if (prefix.getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES) {
+        } else if (prefix().getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES) {
             mistake = "--prefix is longer than the " + FilePath.MAX_BYTES + " bytes of a path: give a shorter one";
         }
         if (mistake != null) {
@@ -150,12 +163,12 @@ final class BackupCommand extends ControlCommand {
     /** Backups are named by the second, so one that follows another at once waits for the next second. */
     private String freeName(Path backups) throws InterruptedException {
         Instant now = Instant.now();
-        if (Files.exists(backups.resolve(Backups.name(now, prefix)))) {
+        if (Files.exists(backups.resolve(Backups.name(now, prefix())))) {
             Instant next = now.truncatedTo(ChronoUnit.SECONDS).plusSeconds(1);
             Thread.sleep(Duration.between(now, next).toMillis());
-            return Backups.name(next, prefix);
+            return Backups.name(next, prefix());
         }
-        return Backups.name(now, prefix);
+        return Backups.name(now, prefix());
     }
 
     private Path write(Path backups) throws CommandFailure, InterruptedException {
@@ -179,7 +192,7 @@ final class BackupCommand extends ControlCommand {
                             .setBackup(BackupProto.newBuilder()
                                     .setDirectory(backups.toString())
                                     .setName(name)
-                                    .setPrefix(prefix)
+                                    .setPrefix(prefix())
                                     .setLocal(local)
                                     .setWaitMillis(wait.toMillis()))
                             .build(),
@@ -203,7 +216,7 @@ final class BackupCommand extends ControlCommand {
             json.put("files", files);
             json.put("bytes", bytes);
             json.put("copied_bytes", copied);
-            json.put("prefix", prefix);
+            json.put("prefix", prefix());
             view.addTo(json);
             json.put("may_be_behind", local);
             streams.out().println(Json.text(json));

@@ -47,8 +47,8 @@ final class ClassArchive {
                 Comparison comparison = new Comparison(
                         tree,
                         new SourceDigests(tree, cache, new NodeOption(), Progress.NONE),
-                        new Comparison.Rules(Attributes.NONE, true, false, false))) {
-            tree.walk(false, Progress.NONE);
+                        new Comparison.Rules(Attributes.NONE, true, false, false, false))) {
+            tree.walk(false, false, Progress.NONE);
             comparison.run(() -> null);
         }
     }

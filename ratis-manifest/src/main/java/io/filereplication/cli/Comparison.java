@@ -5,6 +5,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.Inventory.Registered;
+import io.filereplication.cli.SourceTree.Role;
 import io.filereplication.cli.SourceTree.Source;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -42,10 +43,16 @@ final class Comparison implements AutoCloseable {
 
     /**
      * @param deletes true if registered files that the source lacks are deleted
+     * @param trustsEmpty true if that includes those below a directory without files
      * @param putsUnchanged true if unchanged files are put again, so that enough members hold them
      * @param listsUnchanged true if {@link #steps} also returns the unchanged files
      */
-    record Rules(Attributes attributes, boolean deletes, boolean putsUnchanged, boolean listsUnchanged) {}
+    record Rules(
+            Attributes attributes,
+            boolean deletes,
+            boolean trustsEmpty,
+            boolean putsUnchanged,
+            boolean listsUnchanged) {}
 
     /** Tells the SHA-256 of sources. */
     interface Digests {
@@ -68,7 +75,9 @@ final class Comparison implements AutoCloseable {
         /** Only registered, and not deleted because the user has not asked for that. */
         STAYS,
         /** Excluded or left out, so never deleted. */
-        PROTECTED;
+        PROTECTED,
+        /** Not deleted, because its directory has no files in the source, and may be a volume that is not mounted. */
+        UNSEEN;
 
         boolean puts() {
             return this == NEW || this == CHANGED || this == AGAIN;
@@ -177,8 +186,11 @@ final class Comparison implements AutoCloseable {
 
     private void visit(Source source, @Nullable Registered file) throws CommandFailure, IOException {
         long position = tree.isList() ? source.position() : passed;
-        if (source.isLeftOut()) {
-            open.push(new Step(Action.PROTECTED, position, source.path(), source, file, null));
+        if (source.role() != Role.FILE) {
+            Action action = source.role() == Role.LEFT_OUT || tree.isExcluded(source.path())
+                    ? Action.PROTECTED
+                    : rules.deletes ? Action.UNSEEN : Action.STAYS;
+            open.push(new Step(action, position, source.path(), source, file, null));
             return;
         }
         Sha256 sha256 = digests.known(source);
@@ -216,7 +228,12 @@ final class Comparison implements AutoCloseable {
     private void visit(Registered file) throws CommandFailure, IOException {
         Step above = openAbove(file.path());
         boolean isProtected = tree.isExcluded(file.path()) || (above != null && above.action == Action.PROTECTED);
-        Action action = isProtected ? Action.PROTECTED : rules.deletes ? Action.DELETED : Action.STAYS;
+        Action action = rules.deletes ? Action.DELETED : Action.STAYS;
+        if (isProtected) {
+            action = Action.PROTECTED;
+        } else if (above != null && above.action == Action.UNSEEN) {
+            action = Action.UNSEEN;
+        }
         Step step = new Step(action, passed, file.path(), null, file, null);
         if (above != null && above.action == Action.NEW) {
             clear(step, above);

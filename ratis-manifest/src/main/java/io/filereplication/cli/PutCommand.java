@@ -96,7 +96,8 @@ final class PutCommand extends ControlCommand {
 
     private int putTree(String directory, String target) throws CommandFailure, IOException, InterruptedException {
         // Scripts get an entry for each source, whether it was copied or not.
-        Comparison.Rules rules = new Comparison.Rules(attributes.checked(), false, commit.hasCopies(), output.json);
+        Comparison.Rules rules =
+                new Comparison.Rules(attributes.checked(), false, false, commit.hasCopies(), output.json);
         try (TreeChange change = new TreeChange(this, options, directory, target, rules)) {
             // An older node gets every file.
             boolean unused = change.compare(list);

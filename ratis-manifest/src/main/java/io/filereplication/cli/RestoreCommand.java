@@ -90,7 +90,8 @@ final class RestoreCommand extends ControlCommand {
 
     @Option(
             names = "--force",
-            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster.")
+            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster, "
+                    + "and also shop-archive/ for a backup of the prefix 'shop'.")
     private boolean force;
 
     @Option(names = "--dry-run", description = "Only names the files that would be restored and deleted.")

@@ -32,31 +32,43 @@ final class SourceTree implements AutoCloseable {
     private final Streams streams;
     private final Spool<Source> sources = Spool.sorted(Source.CODEC, (a, b) -> a.path.compareTo(b.path));
     private boolean followsLinks;
+    private boolean trustsEmpty;
     private boolean isList;
     private long visited;
     private long files;
     private long rejected;
 
+    /** Only a file is put. The registered files at and below the path of any other source must stay. */
+    enum Role {
+        FILE,
+        /** A link or another object. */
+        LEFT_OUT,
+        /** A directory below which nothing is put. */
+        WITHOUT_FILES
+    }
+
     /**
      * Something that has a path in the cluster.
      *
-     * @param isLeftOut true for a link or another object that is not put. The registered files at and below its path must stay
      * @param position the number of the object in the list or in the walk
      */
-    record Source(FilePath path, Stamp stamp, boolean isLeftOut, long position) {
+    record Source(FilePath path, Stamp stamp, Role role, long position) {
         static final Spool.Codec<Source> CODEC = new Spool.Codec<>() {
             @Override
             public void write(Source source, DataOutput out) throws IOException {
                 Spool.writeBytes(source.path.toUtf8(), out);
                 source.stamp.write(out);
-                out.writeBoolean(source.isLeftOut);
+                out.writeUTF(source.role.name());
                 out.writeLong(source.position);
             }
 
             @Override
             public Source read(DataInput in) throws IOException {
                 return new Source(
-                        FilePath.ofUtf8(Spool.readBytes(in)), Stamp.read(in), in.readBoolean(), in.readLong());
+                        FilePath.ofUtf8(Spool.readBytes(in)),
+                        Stamp.read(in),
+                        Role.valueOf(in.readUTF()),
+                        in.readLong());
             }
 
             @Override
@@ -97,8 +109,13 @@ final class SourceTree implements AutoCloseable {
         this.streams = streams;
     }
 
-    /** Finds all files below the directory. */
-    void walk(boolean followLinks, Progress progress) throws CommandFailure, IOException {
+    /**
+     * Finds all files below the directory.
+     *
+     * @param trustEmpty false if a directory without files may be a volume that is not mounted. It is then left out
+     */
+    void walk(boolean followLinks, boolean trustEmpty, Progress progress) throws CommandFailure, IOException {
+        trustsEmpty = trustEmpty;
         followsLinks = followLinks;
         visitDirectory(root, rootStamp, "", new ArrayDeque<>(), progress);
         requireNoneRejected();
@@ -108,6 +125,7 @@ final class SourceTree implements AutoCloseable {
     private void visitDirectory(Path visiting, Stamp stamp, String name, Deque<Stamp> above, Progress progress)
             throws CommandFailure, IOException {
         boolean isEmpty = true;
+        long filesBefore = files;
         above.push(stamp);
         try (DirectoryStream<Path> children = Files.newDirectoryStream(visiting)) {
             for (Path child : children) {
@@ -122,9 +140,14 @@ final class SourceTree implements AutoCloseable {
         } finally {
             above.pop();
         }
-        if (isEmpty && !name.isEmpty()) {
+        if (files > filesBefore || name.isEmpty() || trustsEmpty) {
+            return;
+        }
+        if (isEmpty) {
             name(visiting, "is an empty directory");
         }
+        // A mount point may also contain other mount points or an excluded marker, and a new volume has lost+found.
+        protect(name.substring(0, name.length() - 1), stamp, Role.WITHOUT_FILES);
     }
 
     private void visit(Path file, String name, Deque<Stamp> above, Progress progress)
@@ -228,7 +251,7 @@ final class SourceTree implements AutoCloseable {
                 reject(path + " is a path that nodes keep for themselves");
                 return;
             }
-            sources.add(new Source(path, stamp, false, visited));
+            sources.add(new Source(path, stamp, Role.FILE, visited));
             files++;
         } catch (InvalidFilePathException e) {
             reject(String.valueOf(e.getMessage()));
@@ -251,13 +274,17 @@ final class SourceTree implements AutoCloseable {
 
     private void leaveOut(Path file, String name, Stamp stamp, String why) throws IOException {
         name(file, why);
+        protect(name, stamp, Role.LEFT_OUT);
+    }
+
+    private void protect(String name, Stamp stamp, Role role) throws IOException {
         FilePath path;
         try {
             path = FilePath.of(below + name);
         } catch (InvalidFilePathException e) {
             return; // no registered file has this path
         }
-        sources.add(new Source(path, stamp, true, visited));
+        sources.add(new Source(path, stamp, role, visited));
     }
 
     private void name(Path leftOut, String why) {
@@ -291,7 +318,7 @@ final class SourceTree implements AutoCloseable {
         }
         Spool.Cursor<Source> all = sources();
         for (Source source = all.next(); source != null; source = all.next()) {
-            if (!source.isLeftOut && !Files.exists(file(source.path))) {
+            if (source.role == Role.FILE && !Files.exists(file(source.path))) {
                 throw Commit.changed(file(source.path).toString(), "it is gone");
             }
         }

@@ -158,8 +158,9 @@ final class StoredBackups {
         });
     }
 
-    /** @param written the backup that this command has just written, or null */
-    int prune(int keep, @Nullable Path written, boolean isDryRun) throws CommandFailure, IOException {
+    /** See {@link Pruning} for the arguments. */
+    int prune(int keep, @Nullable String prefix, @Nullable Path written, boolean isDryRun)
+            throws CommandFailure, IOException {
         if (Backups.single(directory) != null) {
             throw new CommandFailure(
                     ExitCode.USAGE, directory + " is a backup itself: name the directory of all backups");
@@ -181,8 +182,8 @@ final class StoredBackups {
             }
         };
         try (Progress progress = output.progress(streams)) {
-            hasFault =
-                    !new Pruning(directory, keep, checker(progress, 0), report).run(Instant.now(), written, isDryRun);
+            hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report)
+                    .run(Instant.now(), written, isDryRun);
         } catch (FileSystemException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

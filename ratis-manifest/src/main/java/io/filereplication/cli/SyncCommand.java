@@ -6,6 +6,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.StringJoiner;
@@ -42,7 +43,8 @@ final class SyncCommand extends ControlCommand {
 
     @Option(
             names = {"-f", "--force"},
-            description = "Lets --delete delete everything if the source has no files.")
+            description =
+                    "Lets --delete delete everything if the source has no files, and everything below a directory without files.")
     private boolean isForced;
 
     @Mixin
@@ -66,6 +68,14 @@ final class SyncCommand extends ControlCommand {
                     "The target is '/', perhaps because a variable is empty, so --delete would apply to every file."
                             + " Nothing was done: name a path, or '.' for the top directory");
         }
+        if (deletes && Path.of(source).normalize().equals(Path.of("/"))) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The source is '" + source + "', perhaps because a variable is empty, so --delete would replace "
+                            + Paths.printable(target)
+                            + " by all files of this machine. Nothing was done: name a directory,"
+                            + " or run the command in / with the source '.'");
+        }
         target = target.equals(".") || target.equals("./") ? "/" : target;
         if (!target.endsWith("/")) {
             throw new CommandFailure(
@@ -73,14 +83,15 @@ final class SyncCommand extends ControlCommand {
                     "'" + Paths.printable(target) + "' is no directory in the cluster: end it with '/', as in 'sync out"
                             + " sales/'");
         }
-        Comparison.Rules rules = new Comparison.Rules(attributes.checked(), deletes, commit.hasCopies(), false);
+        Comparison.Rules rules =
+                new Comparison.Rules(attributes.checked(), deletes, deletes && isForced, commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "The node's build is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
             }
-            long deleted = change.comparison().count(Action.DELETED);
+            long deleted = change.comparison().count(Action.DELETED, Action.UNSEEN);
             if (change.isSourceEmpty() && deleted > 0 && !isForced) {
                 throw new CommandFailure(
                         ExitCode.REFUSED,
@@ -108,7 +119,7 @@ final class SyncCommand extends ControlCommand {
                 case NEW -> "new";
                 case CHANGED -> "changed";
                 case DELETED, IN_THE_WAY -> "deleted";
-                case STAYS, PROTECTED -> output.json ? "stays" : "";
+                case STAYS, PROTECTED, UNSEEN -> output.json ? "stays" : "";
                 case UNCHANGED, AGAIN -> "";
             };
             if (!action.isEmpty()) {
@@ -128,7 +139,7 @@ final class SyncCommand extends ControlCommand {
         totals.put("unchanged", comparison.count(Action.UNCHANGED, Action.AGAIN));
         totals.put("deleted", comparison.count(Action.DELETED, Action.IN_THE_WAY));
         if (output.json) {
-            totals.put("stay", comparison.count(Action.STAYS, Action.PROTECTED));
+            totals.put("stay", comparison.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
             totals.put("hashed", change.hashedFiles());
             totals.put("dry_run", isDryRun);
             streams.out().println(Json.text(totals));

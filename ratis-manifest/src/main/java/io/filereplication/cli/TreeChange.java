@@ -76,7 +76,7 @@ final class TreeChange implements AutoCloseable {
         inventory = new Inventory(command, tree.prefix(), paths, true);
         try (progress) {
             if (list == null) {
-                tree.walk(options.followsLinks, progress);
+                tree.walk(options.followsLinks, rules.trustsEmpty(), progress);
             }
             Spool.Cursor<Registered> registered = inventory.await();
             comparison.run(registered == null ? () -> null : registered);
@@ -210,6 +210,9 @@ final class TreeChange implements AutoCloseable {
         if (!tree.isList()) {
             name(Action.STAYS, "although the source has no such name ('sync --delete' deletes them)");
             name(Action.PROTECTED, "because such names are excluded or left out");
+            name(
+                    Action.UNSEEN,
+                    "because the source has a directory without files there (mount the volume, remove that directory, or add --force)");
         }
         if (comparison.count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
             command.streams.err().println("Left out: the modes, owners and times of the files");

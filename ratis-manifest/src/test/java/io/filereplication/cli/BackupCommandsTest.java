@@ -298,6 +298,50 @@ class BackupCommandsTest {
     }
 
     @Test
+    void pruningTakesOnlyTheBackupsOfTheNamedPrefix() throws Exception {
+        List.of("series/a/1", "series/b/1").forEach(path -> put(path, "1"));
+        Path a = Files.move(backUp("series/a/"), backups.resolve("2020-01-01T00-00-00Z.prefix"));
+        Files.move(backUp("series/a/"), backups.resolve("2021-01-01T00-00-00Z.prefix"));
+        Path b = Files.move(backUp("series/b/"), backups.resolve("2022-01-01T00-00-00Z.prefix"));
+
+        fr("backup", backups, "--prefix", "series/b/", "--keep", 1).succeeds();
+        assertThat(b).doesNotExist();
+        fr("backup", backups, "--prune", "--prefix", "series/b/", "--keep", 1).succeeds();
+        fr("backup", backups, "--prune", "--prefix", "", "--keep", 1).succeeds();
+        assertThat(a).exists();
+
+        fr("backup", backups, "--prune", "--prefix", "series/a/", "--keep", 1).succeeds();
+        assertThat(a).doesNotExist();
+        Said unset = Said.run("", List.of("backup", backups.toString(), "--prefix=", "--keep=1", "--dir=" + backups));
+        assertThat(unset.err()).contains("--prefix is empty");
+    }
+
+    @Test
+    void aPrefixThatNamesADirectoryDeletesBesideItOnlyByForce() throws Exception {
+        List.of("shop/a", "shop-archive/a").forEach(path -> put(path, "1"));
+        Path beginning = Files.move(backUp("shop-a"), backups.resolve("aside"));
+        Said written = fr("backup", backups, "--prefix", "shop", "--json").succeeds();
+        String backup = written.json().get(0).get("directory").getAsString();
+        List.of("shop/new", "shop-archive/new").forEach(path -> put(path, "2"));
+
+        Said restored = fr("restore", "--from", backup, "--delete").succeeds();
+
+        assertThat(written.err()).contains("'shop' also takes shop-archive/a");
+        assertThat(restored.err()).contains("shop-archive/new is not in the backup, and stays", "--force");
+        assertThat(paths("shop")).containsExactly("shop-archive/a", "shop-archive/new", "shop/a");
+        for (List<Object> clear : List.of(
+                List.<Object>of(backup, "--force"),
+                List.<Object>of(backup, "shop-archive/"),
+                List.<Object>of(beginning))) {
+            put("shop-archive/new", "2");
+            List<Object> arguments = new ArrayList<>(List.of("restore", "--delete", "--from"));
+            arguments.addAll(clear);
+            fr(arguments.toArray()).succeeds();
+            assertThat(paths("shop")).as("%s", clear).containsExactly("shop-archive/a", "shop/a");
+        }
+    }
+
+    @Test
     void anOverwrittenFileGetsAnEarlierVersionBack() {
         List.of("first", "second", "mistake").forEach(content -> put("versions/a", content));
 

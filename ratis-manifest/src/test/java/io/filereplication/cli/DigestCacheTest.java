@@ -46,7 +46,7 @@ class DigestCacheTest {
                 new ByteArrayInputStream(list.getBytes(StandardCharsets.UTF_8)), System.out, System.err, false);
         SourceTree tree = new SourceTree(source, "", new Excludes(List.of()), streams);
         if (list.isEmpty()) {
-            tree.walk(false, Progress.NONE);
+            tree.walk(false, false, Progress.NONE);
         } else {
             tree.read("-");
         }

@@ -221,6 +221,36 @@ class SyncCommandTest {
     }
 
     @Test
+    void nothingIsDeletedBelowADirectoryWithoutFiles() throws Exception {
+        write("bound", "empty/1", "empty.txt", "gone/1", "marked/1", "new/d/1", "top");
+        sync().succeeds();
+        delete("bound", "empty/1", "empty.txt", "gone/1", "gone", "marked/1", "new/d/1", "new/d");
+        Files.createDirectory(source.resolve("bound"));
+        Files.createDirectory(source.resolve("new/lost+found"));
+        write("marked/unmounted.tmp");
+
+        Said said = sync("--delete", "--exclude=*.tmp", "--json");
+
+        assertThat(registered()).containsExactly("bound", "empty/1", "marked/1", "new/d/1", "top");
+        assertThat(said.err()).contains("/empty is an empty directory", "4 registered files stay", "--force");
+        assertThat(totals(said).toString()).contains("\"deleted\":2", "\"stay\":4");
+
+        assertThat(sync("--delete", "--exclude=*.tmp", "--force").succeeds().err())
+                .doesNotContain("Left out");
+        assertThat(registered()).containsExactly("top");
+    }
+
+    /** The pattern keeps the command from reading the machine if the check is lost. */
+    @ParameterizedTest
+    @ValueSource(strings = {"/", "//", "/."})
+    void anEmptyVariableDoesNotMakeTheMachineTheSource(String root) {
+        Said said = run("", "sync", root, prefix, "--delete", "--force", "--cache=off", "-n", "--exclude=*");
+
+        assertThat(said.code()).isEqualTo(ExitCode.USAGE.number());
+        assertThat(said.err()).contains("a variable is empty");
+    }
+
+    @Test
     void linksAreFollowedOnRequestButNotInCircles() throws Exception {
         write("blobs/1");
         Files.createSymbolicLink(source.resolve("model"), Path.of("blobs/1"));
@@ -308,7 +338,7 @@ class SyncCommandTest {
                 "--exclude=*.tmp",
                 "--cache",
                 home.resolve("cache").toString());
-        Comparison.Rules rules = new Comparison.Rules(Attributes.NONE, true, false, false);
+        Comparison.Rules rules = new Comparison.Rules(Attributes.NONE, true, false, false, false);
         try (TreeChange change = new TreeChange(command, options, source.toString(), prefix, rules)) {
             assertThat(change.compare(null)).isTrue();
             meanwhile.run();

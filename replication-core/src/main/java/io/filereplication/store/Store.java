@@ -65,6 +65,9 @@ public final class Store implements LocalFiles {
     /** A log line names at most this many files. */
     private static final int MAX_NAMED = 10;
 
+    /** A file system has this directory at its top, and only root may read it. */
+    private static final String LOST_AND_FOUND = "lost+found";
+
     private static final String MISNAMED = "has a name that no path can have: rename it";
 
     /** The time in the note of {@link #distrust}. It is a part of the text, because older builds reject a new kind of note. */
@@ -350,6 +353,9 @@ public final class Store implements LocalFiles {
         } catch (StorageException e) {
             if (above.isEmpty() || disk.stat(above) == null) {
                 throw e;
+            }
+            if (above.equals(LOST_AND_FOUND) && !prefix.startsWith(LOST_AND_FOUND)) {
+                return;
             }
             log.warn(LOG, "a walk passes a directory. {}", e.getMessage());
             each.other(new Unregistrable(above, true, "cannot be listed. " + e.getMessage()));

@@ -458,7 +458,7 @@ public final class MemoryDisk implements Disk {
         failing = which;
     }
 
-    /** Makes the files unreadable whose names {@code which} accepts. */
+    /** Makes the files unreadable whose names {@code which} accepts. The name of a directory ends with a slash. */
     public synchronized void failReads(Predicate<String> which) {
         unreadable = which;
     }
@@ -718,6 +718,9 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized List<String> list(String directory) throws StorageException {
         question("list " + directory);
+        if (unreadable.test(directory + "/")) {
+            throw new StorageException("Injected: list " + directory);
+        }
         List<String> found = new ArrayList<>();
         for (String name : names.keySet()) {
             if (!name.isEmpty() && Names.directoryOf(name).equals(directory)) {

@@ -751,6 +751,26 @@ final class StoreTest {
         assertThat(unpublished()).isEmpty();
     }
 
+    @Test
+    void onlyTheLostAndFoundOfTheRootMayBeUnreadable() throws Exception {
+        disk.place(FilePath.of("lost+found/#12"), new byte[1]);
+        disk.place(FilePath.of("d/lost+found/#13"), new byte[1]);
+        disk.failReads(name -> name.endsWith("lost+found/"));
+        List<String> unreadable = new ArrayList<>();
+
+        store.unpublished("", new LocalFiles.Found() {
+            @Override
+            public void file(FilePath path, long sizeBytes) {}
+
+            @Override
+            public void other(LocalFiles.Unregistrable object) {
+                unreadable.add(object.name());
+            }
+        });
+
+        assertThat(unreadable).containsExactly("d/lost+found");
+    }
+
     private List<FilePath> unpublished() throws StorageException {
         List<FilePath> found = new ArrayList<>();
         store.unpublished("", (path, sizeBytes) -> found.add(path));

@@ -39,6 +39,11 @@ public record Backup(
         return excluded == 0 && logIndex >= 0;
     }
 
+    /** Returns true if {@code path} begins with {@code prefix} but has another name, as {@code shop-archive/a} for {@code shop}. */
+    public static boolean isBeside(String prefix, String path) {
+        return !prefix.isEmpty() && !prefix.endsWith("/") && !(path + "/").startsWith(prefix + "/");
+    }
+
     public Path file(FileEntry entry) {
         return directory.resolve(entry.path().value());
     }

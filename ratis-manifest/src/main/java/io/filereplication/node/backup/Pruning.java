@@ -13,12 +13,14 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Deletes all but the newest backups of each series. A series has one cluster and one prefix, so the backups of a new, empty cluster or
- * of a prefix never displace a backup of all files. The newest backup of a series that has files and is intact always stays.
+ * of a prefix never displace a backup of all files. A new backup prunes only its own series, because other jobs may keep other
+ * numbers. The newest backup of a series that has files and is intact always stays.
  *
  * <p>A backup loses its name before its first file, so an interrupted pruning leaves no incomplete backup. Used once, by one thread.
  */
@@ -32,21 +34,30 @@ public final class Pruning {
     }
 
     /** A backup that lacks files does not replace one that has them all. */
-    private record Series(String history, String prefix, boolean hasEveryFile) {}
+    private record Series(String history, String prefix, boolean hasEveryFile) {
+        static Series of(Backup backup) {
+            return new Series(backup.history(), backup.prefix(), backup.hasEveryFile());
+        }
+    }
 
     private final Path backups;
     private final int keep;
+    private final @Nullable String prefix;
     private final BackupCheck check;
     private final Report report;
     private boolean hasFoundDamage;
 
-    /** @param keep at least 1 */
-    public Pruning(Path backups, int keep, BackupCheck check, Report report) {
+    /**
+     * @param keep at least 1
+     * @param prefix only the series with exactly this prefix are pruned; null for all
+     */
+    public Pruning(Path backups, int keep, @Nullable String prefix, BackupCheck check, Report report) {
         if (keep < 1) {
             throw new IllegalArgumentException("Pruning cannot keep " + keep + " backups");
         }
         this.backups = backups;
         this.keep = keep;
+        this.prefix = prefix;
         this.check = check;
         this.report = report;
     }
@@ -54,7 +65,7 @@ public final class Pruning {
     /**
      * Prunes, and returns false if it has met a damaged backup.
      *
-     * @param written the backup that was just written, or null
+     * @param written the backup that was just written, or null. Only its series is pruned
      */
     @SuppressWarnings("try")
     public boolean run(Instant now, @Nullable Path written, boolean isDryRun) throws IOException, CommandFailure {
@@ -78,14 +89,21 @@ public final class Pruning {
 
     private List<Backup> surplus(Instant now, @Nullable Path written) throws IOException, CommandFailure {
         Map<Series, List<Backup>> all = new LinkedHashMap<>();
-        for (Backup backup : Backups.all(backups, this::damaged)) {
+        List<Backup> found = Backups.all(backups, this::damaged);
+        Optional<Series> own = found.stream()
+                .filter(backup -> backup.directory().equals(written))
+                .map(Series::of)
+                .findAny();
+        for (Backup backup : found) {
+            if ((prefix != null && !prefix.equals(backup.prefix()))
+                    || (written != null && !own.equals(Optional.of(Series.of(backup))))) {
+                continue;
+            }
             if (backup.isFromFuture(now)) {
                 report.notice(backup.directory()
                         + " stays and does not count, because it is from the future: check the clock");
             } else if (!Files.isSymbolicLink(backup.directory())) {
-                all.computeIfAbsent(
-                                new Series(backup.history(), backup.prefix(), backup.hasEveryFile()),
-                                series -> new ArrayList<>())
+                all.computeIfAbsent(Series.of(backup), series -> new ArrayList<>())
                         .add(backup);
             }
         }

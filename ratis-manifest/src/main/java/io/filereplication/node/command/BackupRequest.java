@@ -60,13 +60,14 @@ final class BackupRequest {
                     && (!pending.canProceed() || ViewRequest.await(pending, null, deadline, conversation) == null)) {
                 pending.choosePublished();
             }
-            if (awaitFiles(pending, null, deadline).files().isEmpty()
-                    && !request.getPrefix().isEmpty()) {
+            List<FileEntry> files = awaitFiles(pending, null, deadline).files();
+            if (files.isEmpty() && !request.getPrefix().isEmpty()) {
                 throw new CommandFailure(
                         ExitCode.NOT_FOUND,
                         "This node has no file whose path begins with '" + request.getPrefix()
                                 + "', so no backup was made: 'ls' lists the registered files");
             }
+            warnIfAmbiguous(request.getPrefix(), files);
             BackupWriter writer = new BackupWriter(
                     new NodeFiles(pending, deadline, wait),
                     backups.resolve(request.getName()),
@@ -81,6 +82,17 @@ final class BackupRequest {
                             "copied_bytes", writer.copiedBytes(),
                             "log_index", backup.logIndex(),
                             "excluded", backup.excluded()));
+        }
+    }
+
+    private void warnIfAmbiguous(String prefix, List<FileEntry> files) throws DisconnectedException {
+        FileEntry beside = files.stream()
+                .filter(file -> Backup.isBeside(prefix, file.path().value()))
+                .findFirst()
+                .orElse(null);
+        if (beside != null && files.stream().anyMatch(file -> file.path().startsWith(prefix + "/"))) {
+            conversation.notice("The prefix '" + prefix + "' also takes " + beside.path() + ": write '" + prefix
+                    + "/' for the directory alone");
         }
     }
 

@@ -49,7 +49,7 @@ final class VerifyRequest {
     DoneProto execute(VerifyProto request, Conversation conversation)
             throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         if (request.getAccept()) {
-            accept(request.getForce(), conversation);
+            accept(request.getPrefix(), request.getForce(), conversation);
         }
         Pass pass = new Pass(request, conversation);
         pass.hash();
@@ -58,10 +58,20 @@ final class VerifyRequest {
         return pass.result();
     }
 
-    private void accept(boolean force, Conversation conversation)
+    private void accept(String prefix, boolean force, Conversation conversation)
             throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         node.files().awaitCurrent().get();
         Surplus surplus = node.group().surplus();
+        if (!prefix.isEmpty()
+                && surplus.first().stream()
+                                .filter(path -> path.startsWith(prefix))
+                                .count()
+                        < surplus.files()) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "--accept is for all files, not only for '" + prefix + "', and would delete " + sentence(surplus)
+                            + ". Nothing was done: leave out the prefix or --accept");
+        }
         if (!surplus.areRestorable() && !force) {
             throw new CommandFailure(
                     ExitCode.REFUSED,

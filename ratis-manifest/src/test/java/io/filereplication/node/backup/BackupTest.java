@@ -95,7 +95,7 @@ class BackupTest {
                 notices.add(sentence);
             }
         };
-        return new Pruning(backups, keep, new BackupCheck(bytes -> {}), report).run(now, written, false);
+        return new Pruning(backups, keep, null, new BackupCheck(bytes -> {}), report).run(now, written, false);
     }
 
     private List<Backup> left() throws Exception {
@@ -214,6 +214,21 @@ class BackupTest {
             assertThatThrownBy(() -> prune(1)).hasMessageContaining("Another backup");
         }
         assertThat(write("").files()).isEqualTo(3);
+    }
+
+    @Test
+    void aNewBackupPrunesOnlyItsOwnSeries() throws Exception {
+        List<Backup> staying = new ArrayList<>(List.of(write(""), write(""), write("d"), write("d")));
+        history = "theirs";
+        staying.addAll(List.of(write("d/"), write("d/")));
+        history = "ours";
+        write("d/");
+        Backup written = write("d/");
+        staying.add(written);
+
+        assertThat(prune(1, written.directory())).isTrue();
+
+        assertThat(left()).isEqualTo(staying);
     }
 
     @Test
