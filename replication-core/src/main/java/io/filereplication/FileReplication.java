@@ -173,8 +173,22 @@ public interface FileReplication {
     int view(String prefix, Path directory) throws StorageException;
 
     /**
+     * Keeps a {@linkplain #view(String, Path, Duration) view} of {@code prefix} up to date until the result is closed. Does not wait for the
+     * first view.
+     *
+     * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same one. This call
+     * deletes the subdirectories that killed processes have left there, and nothing else.
+     *
+     * @param directory is created if necessary; outside the storage root, on the same file system
+     * @throws StorageException if no directory can be created there
+     */
+    default FollowedViews follow(String prefix, Path directory) throws StorageException {
+        throw new UnsupportedOperationException("follow");
+    }
+
+    /**
      * Returns a number that changes whenever files are registered, deleted, published or removed on this node, also
-     * across restarts. When it changes, create a new {@link #view}.
+     * across restarts. When it changes, a new {@link #view} is due. {@link #follow} makes these views for you.
      */
     long lastSwitch();
 

@@ -1,5 +1,7 @@
 package io.filereplication.cli;
 
+import io.filereplication.client.ViewLoop;
+import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -12,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -67,24 +70,43 @@ final class ViewCommand extends ControlCommand {
     public Integer call() throws CommandFailure, IOException {
         Path target = directory.toAbsolutePath().normalize();
         if (!follow) {
-            print(target, view(target, 0, wait));
+            print(target, view(target, 0, 0, wait));
             return ExitCode.OK.number();
         }
-        FollowedViews views = new FollowedViews(target, System::nanoTime, streams.err()::println);
-        long last = 0;
-        Duration timeout = wait;
-        boolean isAway = false;
+        LinkedViews views = new LinkedViews(target, System::nanoTime);
+        ViewLoop<Map<String, Long>> loop = new ViewLoop<>(views, streams.err()::println);
+        RemoteSource source = new RemoteSource(views.current());
         while (!Thread.currentThread().isInterrupted()) {
-            Path next = views.next();
+            Made<Map<String, Long>> made = loop.pass(source);
+            if (made != null) {
+                print(made.directory(), made.view());
+            }
+            pause();
+        }
+        return ExitCode.OK.number();
+    }
+
+    /** Requests views through the control socket. The description of a view is the totals of the reply. */
+    private final class RemoteSource implements ViewLoop.Source<Map<String, Long>, CommandFailure> {
+        private final Path current;
+        private long lastSwitch;
+        private Duration timeout = wait;
+        private boolean isAway;
+
+        RemoteSource(Path current) {
+            this.current = current;
+        }
+
+        @Override
+        public @Nullable Made<Map<String, Long>> make(Path next, long unless) throws CommandFailure {
             try {
-                Map<String, Long> made = view(next, last, timeout);
+                Map<String, Long> totals = view(next, lastSwitch, unless, timeout);
                 timeout = wait;
-                last = made.getOrDefault("switch", 0L);
+                lastSwitch = totals.getOrDefault("switch", 0L);
                 isAway = false;
-                if (made.containsKey("files")) {
-                    views.makeCurrent(next);
-                    print(next, made);
-                }
+                return totals.containsKey("files")
+                        ? new Made<>(next, totals, totals.getOrDefault("fingerprint", 0L))
+                        : null;
             } catch (CommandFailure e) {
                 // The node is down or catching up. The current view stays valid.
                 if (e.code() != ExitCode.NO_NODE && e.code() != ExitCode.TIMED_OUT && e.code() != ExitCode.UNKNOWN) {
@@ -96,17 +118,16 @@ final class ViewCommand extends ControlCommand {
                     timeout = timeout.multipliedBy(2).plusSeconds(1);
                 }
                 if (!isAway) {
-                    streams.err().println(e.getMessage() + ". " + views.current() + " stays as it is");
+                    streams.err().println(e.getMessage() + ". " + current + " stays as it is");
                 }
                 isAway = true;
+                return null;
             }
-            views.deleteOld();
-            pause();
         }
-        return ExitCode.OK.number();
     }
 
-    private Map<String, Long> view(Path target, long unless, Duration timeout) throws CommandFailure {
+    private Map<String, Long> view(Path target, long unlessSwitch, long unlessFingerprint, Duration timeout)
+            throws CommandFailure {
         try (ControlClient client = node.connectToWrite(target);
                 Progress progress = output.progress(streams)) {
             DoneProto done = client.run(
@@ -114,7 +135,8 @@ final class ViewCommand extends ControlCommand {
                             .setView(ViewProto.newBuilder()
                                     .setPrefix(prefix)
                                     .setDirectory(target.toString())
-                                    .setUnless(unless)
+                                    .setUnless(unlessSwitch)
+                                    .setUnlessFingerprint(unlessFingerprint)
                                     .setWaitMillis(timeout.toMillis()))
                             .build(),
                     reply -> progress.show(reply.getProgress()));

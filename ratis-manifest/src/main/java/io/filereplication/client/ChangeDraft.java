@@ -6,15 +6,19 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.StorageException;
 import io.filereplication.manifest.Change;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.Outcome;
 import java.time.Instant;
-import java.util.Collections;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -23,12 +27,16 @@ final class ChangeDraft {
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
     static final long NO_ROUND = 0;
 
+    /** An error message names at most this many conflicts. */
+    private static final int NAMED_CONFLICTS = 10;
+
     private final Map<FilePath, Put> puts = new LinkedHashMap<>();
     private final Set<FilePath> deletes = new LinkedHashSet<>();
     /** The sources of moves. Each is deleted, unless the change gives its path another file. */
     private final Set<FilePath> moved = new LinkedHashSet<>();
 
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
+    private ByteString application = ByteString.EMPTY;
     /** True after a commit or a close. */
     private boolean ended;
 
@@ -36,6 +44,7 @@ final class ChangeDraft {
 
     /** Throws unless the change can still put {@code path}. Call this before the bytes are copied. */
     void requireNew(FilePath path) {
+        Objects.requireNonNull(path, "path");
         requireOpen();
         if (puts.containsKey(path) || deletes.contains(path)) {
             throw twice(path);
@@ -108,6 +117,23 @@ final class ChangeDraft {
         expected.put(path, present == null ? Change.Expected.ABSENT : Change.Expected.version(present.lsn()));
     }
 
+    void attach(byte[] bytes) {
+        application = ByteString.copyFrom(bytes);
+    }
+
+    static void requireCopies(int least) {
+        if (least < 1) {
+            throw new IllegalArgumentException("A file cannot have " + least + " copies: ask for at least 1");
+        }
+    }
+
+    /** The failure of a restore from a copy with the digest {@code found}. */
+    static StorageException otherContent(FileEntry entry, Sha256 found) {
+        return new StorageException(
+                StorageException.Kind.CHANGED,
+                "The copy of " + entry.path() + " has the SHA-256 " + found + ", not " + entry.sha256());
+    }
+
     /** The failure of a copy whose source is no longer registered and whose bytes are gone. */
     static ChangeRefusedException gone(FileEntry source, @Nullable FileEntry present) {
         return new ChangeRefusedException(
@@ -117,7 +143,7 @@ final class ChangeDraft {
     }
 
     /** Ends the draft and returns its change, with {@link #NO_ROUND}. The draft stays open if the change is invalid. */
-    Change commit(ByteString application) {
+    Change commit() {
         requireOpen();
         Set<FilePath> deleted = deleted();
         for (FilePath path : expected.keySet()) {
@@ -146,14 +172,53 @@ final class ChangeDraft {
     }
 
     /** The paths that lose their file and get no other. */
-    Set<FilePath> deleted() {
+    private Set<FilePath> deleted() {
         Set<FilePath> deleted = new LinkedHashSet<>(deletes);
         moved.stream().filter(path -> !puts.containsKey(path)).forEach(deleted::add);
         return deleted;
     }
 
-    Map<FilePath, Change.Expected> expected() {
-        return Collections.unmodifiableMap(expected);
+    /** The failure of this change after {@code manifest} has rejected it. {@code present} has the entries of its paths. */
+    ChangeRefusedException rejection(Outcome outcome, Map<FilePath, FileEntry> present, Manifest manifest) {
+        if (outcome == Outcome.INVALID) {
+            return new ChangeRefusedException(
+                    ChangeRefusedException.Reason.INVALID, "The change breaks a rule of the manifest", Map.of());
+        }
+        List<String> reasons = new ArrayList<>();
+        expected.forEach((path, wanted) -> {
+            FileEntry now = present.get(path);
+            boolean isAsExpected =
+                    now == null ? wanted.version() == null : now.lsn().equals(wanted.version());
+            if (!isAsExpected) {
+                reasons.add(now == null ? path + " is not registered any more" : path + " is registered as " + now);
+            }
+        });
+        if (reasons.isEmpty()) {
+            Set<FilePath> deleted = deleted();
+            puts.keySet().forEach(path -> addInTheWay(path, deleted, manifest, reasons));
+        }
+        if (reasons.isEmpty()) {
+            reasons.add("a registered file changed at the same time");
+        }
+        int more = reasons.size() - NAMED_CONFLICTS;
+        String why = reasons.stream().limit(NAMED_CONFLICTS).collect(Collectors.joining("; "))
+                + (more > 0 ? "; and " + more + " others" : "");
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.CONFLICT, "The change conflicts with registered files: " + why, present);
+    }
+
+    /** Adds the reason why {@code path} cannot be a file: a parent is a file, or {@code path} is a directory. */
+    private void addInTheWay(FilePath path, Set<FilePath> deleted, Manifest manifest, List<String> reasons) {
+        for (FilePath above = path.parent(); above != null; above = above.parent()) {
+            boolean staysFile = manifest.get(above) != null && !deleted.contains(above);
+            if (staysFile || puts.containsKey(above)) {
+                reasons.add(above + " is a file, so " + path + " cannot be below it");
+            }
+        }
+        manifest.page(path + "/", null, deleted.size() + 1).stream()
+                .filter(below -> !deleted.contains(below.path()))
+                .findFirst()
+                .ifPresent(below -> reasons.add(path + " is a directory that contains " + below.path()));
     }
 
     /** Ends the draft. Returns false if it had ended before. */

@@ -5,9 +5,12 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
+import io.filereplication.FileEvents;
+import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.FollowedViews;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
@@ -15,21 +18,29 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.client.ViewLoop.Made;
+import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
+import io.filereplication.pull.Announcements;
+import io.filereplication.store.LocalFiles.Switched;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.ReadableByteChannel;
+import java.nio.channels.SeekableByteChannel;
+import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -37,16 +48,19 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
  * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server or thread, opens no port, and writes
- * no file except those of a {@link #view}.
+ * no file except those of views.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -57,13 +71,14 @@ import org.jspecify.annotations.Nullable;
  * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest is simpler:
  *
  * <ul>
- *   <li>It behaves like one node that is never behind and never fails. No {@link io.filereplication.OutcomeUnknownException}, {@link
- *       io.filereplication.TooFewCopiesException} or {@link io.filereplication.FileNotLocalException} occurs, and any requested number of
- *       copies exists immediately. To test your handling of these, override a method.
- *   <li>There is no storage root, so {@link #registerAsync} finds no file.
- *   <li>Asynchronous calls are complete when they return, and their callbacks run on the calling thread.
- *   <li>Deleted files can be restored as long as this object lives.
- *   <li>{@link FileChange#attach} has no effect.
+ *   <li>It behaves like one node that is never behind and never fails. No {@link io.filereplication.OutcomeUnknownException} or {@link
+ *       io.filereplication.TooFewCopiesException} occurs, each registered file is local, and any requested number of copies exists
+ *       immediately. To test your handling of these, override a method.
+ *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has copies of the files.
+ *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are delivered, and the
+ *       {@linkplain #follow followed views} show it. All callbacks run on the calling thread, so one that blocks also blocks the commit.
+ *   <li>Deleted and replaced files can be opened and restored as long as this object lives.
+ *   <li>No state machine receives the bytes of {@link FileChange#attach}.
  * </ul>
  *
  * <p>Thread-safe.
@@ -80,7 +95,13 @@ public class InMemoryFileReplication implements FileReplication {
     private final Map<Key, Earlier> deleted = new LinkedHashMap<>();
 
     private final Map<FilePath, CompletableFuture<FileEntry>> awaited = new HashMap<>();
-    private long switches;
+    private final NodeLog log = NodeLog.of(SELF, null, System::nanoTime);
+    private final ViewFollowers followers =
+            new ViewFollowers(Runnable::run, null, InMemoryFileReplication::createDirectory, log);
+    /** Events are queued under this object's lock, which gives them their order, and delivered without it. */
+    private final Queue<Runnable> deliveries = new ConcurrentLinkedQueue<>();
+
+    private @Nullable Announcements announcements;
 
     public InMemoryFileReplication() {
         this(InstantSource.system());
@@ -92,10 +113,35 @@ public class InMemoryFileReplication implements FileReplication {
         var unused = manifest.apply(0, LogEntries.open(SELF, new UUID(0, 1), Session.NONE));
     }
 
+    /**
+     * Reports the later changes to {@code events}, as a node does. The first event is {@code onReadinessChanged(true)}.
+     *
+     * @throws IllegalStateException at the second call, because a node has one {@link FileEvents}
+     */
+    public void setEvents(FileEvents events) {
+        Objects.requireNonNull(events, "events");
+        synchronized (this) {
+            if (announcements != null) {
+                throw new IllegalStateException("The events are set already: call setEvents once");
+            }
+            announcements = new Announcements(events, deliveries::add, log);
+            announcements.readiness(true);
+        }
+        deliverEvents();
+    }
+
+    private void deliverEvents() {
+        for (Runnable next = deliveries.poll(); next != null; next = deliveries.poll()) {
+            next.run();
+        }
+    }
+
     private record Content(ByteString bytes, PrefixDigests digests) {
-        static Content read(ReadableByteChannel source) throws IOException {
+        static Content read(PutSource source) throws IOException, StorageException {
             // Not closed, because that would close the channel.
-            return of(ByteString.readFrom(Channels.newInputStream(source)));
+            ByteString bytes = ByteString.readFrom(Channels.newInputStream(source.channel()));
+            source.check().requireUnchanged(bytes.size());
+            return of(bytes);
         }
 
         static Content of(ByteString bytes) {
@@ -147,29 +193,34 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
+        Objects.requireNonNull(path, "path");
         return done(() -> put(path, source, attributes));
     }
 
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
-        synchronized (this) {
-            if (get(path) == null) {
-                return false;
-            }
+        for (FileEntry present = get(path); present != null; present = get(path)) {
             try (FileChange change = change()) {
-                var unused = change.delete(path).commit();
+                var unused = change.delete(path).expect(path, present).commit();
                 return true;
+            } catch (ChangeRefusedException e) {
+                if (e.reason() != ChangeRefusedException.Reason.CONFLICT) {
+                    throw e;
+                }
             }
         }
+        return false;
     }
 
     @Override
     public CompletableFuture<Boolean> deleteAsync(FilePath path) {
+        Objects.requireNonNull(path, "path");
         return done(() -> delete(path));
     }
 
     @Override
     public CompletableFuture<FileEntry> registerAsync(FilePath path, Attributes attributes) {
+        Objects.requireNonNull(path, "path");
         return done(() -> {
             try (FileChange change = change()) {
                 return change.register(path, attributes).commit().get(0);
@@ -203,37 +254,75 @@ public class InMemoryFileReplication implements FileReplication {
         if (content == null) {
             throw new FileNotRegisteredException(path);
         }
-        return new OpenFile() {
-            @Override
-            public FilePath path() {
-                return path;
-            }
+        return new OpenContent(path, content);
+    }
 
-            @Override
-            public PrefixDigests digests() {
-                return content.digests();
-            }
-
-            @Override
-            public int read(ByteBuffer target, long position) {
-                if (position >= content.bytes().size()) {
-                    return -1;
+    @Override
+    public OpenFile open(FileEntry entry) throws IOException, StorageException {
+        // Through open(FilePath) if possible, so that a test which overrides that method sees this call too.
+        try {
+            return FileReplication.super.open(entry);
+        } catch (FileNotLocalException | FileNotRegisteredException e) {
+            synchronized (this) {
+                Earlier earlier = deleted.get(Key.of(entry));
+                if (earlier == null) {
+                    throw e;
                 }
-                int count = (int) Math.min(target.remaining(), content.bytes().size() - position);
-                content.bytes()
-                        .substring((int) position, (int) position + count)
-                        .copyTo(target);
-                return count;
+                return new OpenContent(entry.path(), earlier.content());
             }
+        }
+    }
 
-            @Override
-            public void close() {}
-        };
+    /** Reads and fails as a {@link java.nio.channels.FileChannel} does. */
+    private static final class OpenContent implements OpenFile {
+        private final FilePath path;
+        private final Content content;
+        private volatile boolean isClosed;
+
+        OpenContent(FilePath path, Content content) {
+            this.path = path;
+            this.content = content;
+        }
+
+        @Override
+        public FilePath path() {
+            return path;
+        }
+
+        @Override
+        public PrefixDigests digests() {
+            return content.digests();
+        }
+
+        @Override
+        public int read(ByteBuffer target, long position) throws StorageException {
+            if (position < 0) {
+                throw new IllegalArgumentException("The position " + position + " is negative");
+            }
+            if (isClosed) {
+                throw new StorageException("Cannot read " + path + ": it was closed");
+            }
+            if (target.isReadOnly()) {
+                throw new IllegalArgumentException("The buffer is read-only");
+            }
+            if (position >= content.bytes().size()) {
+                return target.hasRemaining() ? -1 : 0;
+            }
+            int count = (int) Math.min(target.remaining(), content.bytes().size() - position);
+            content.bytes().substring((int) position, (int) position + count).copyTo(target);
+            return count;
+        }
+
+        @Override
+        public void close() {
+            isClosed = true;
+        }
     }
 
     /** Writes copies of the files into the new {@code directory}. */
     @Override
     public View view(String prefix, Path directory, Duration timeout) throws StorageException {
+        Objects.requireNonNull(timeout, "timeout");
         return copy(prefix, directory);
     }
 
@@ -244,8 +333,8 @@ public class InMemoryFileReplication implements FileReplication {
 
     private synchronized View copy(String prefix, Path directory) throws StorageException {
         Manifest.Listing listing = manifest.list(prefix);
+        createDirectory(directory);
         try {
-            Files.createDirectory(directory);
             for (FileEntry file : listing.entries()) {
                 Path target = directory.resolve(file.path().value());
                 Files.createDirectories(target.getParent());
@@ -261,9 +350,33 @@ public class InMemoryFileReplication implements FileReplication {
         return new View(listing.index(), listing.entries(), 0);
     }
 
+    private static void createDirectory(Path directory) throws StorageException {
+        try {
+            Files.createDirectory(directory);
+        } catch (FileAlreadyExistsException e) {
+            throw new StorageException(directory + " exists already: a view needs a new directory", e);
+        } catch (NoSuchFileException e) {
+            throw new StorageException(directory.getParent() + " does not exist: create this directory first", e);
+        } catch (IOException e) {
+            throw new StorageException("Cannot create " + directory + ": " + Reasons.of(e), e);
+        }
+    }
+
+    @Override
+    public FollowedViews follow(String prefix, Path directory) throws StorageException {
+        return followers.follow(prefix, directory, (next, unless) -> copyIfChanged(prefix, next, unless));
+    }
+
+    private synchronized @Nullable Made<View> copyIfChanged(String prefix, Path directory, long unless)
+            throws StorageException {
+        List<FileEntry> files = manifest.list(prefix).entries();
+        long fingerprint = PendingView.fingerprint(files, new long[files.size()]);
+        return fingerprint == unless ? null : new Made<>(directory, copy(prefix, directory), fingerprint);
+    }
+
     @Override
     public synchronized long lastSwitch() {
-        return switches;
+        return manifest.statistics().changesDone();
     }
 
     @Override
@@ -273,17 +386,19 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public synchronized CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
         FileEntry here = get(path);
         return here != null
                 ? CompletableFuture.completedFuture(here)
                 : awaited.computeIfAbsent(path, unused -> new CompletableFuture<>())
                         .copy()
-                        .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS);
+                        .orTimeout(nanos, TimeUnit.NANOSECONDS);
     }
 
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
-        return CompletableFuture.completedFuture(entry);
+        Objects.requireNonNull(timeout, "timeout");
+        return CompletableFuture.completedFuture(Objects.requireNonNull(entry, "entry"));
     }
 
     @Override
@@ -327,74 +442,86 @@ public class InMemoryFileReplication implements FileReplication {
         }
     }
 
-    private List<FileEntry> apply(Change change, Map<FilePath, Content> puts) throws ChangeRefusedException {
+    private List<FileEntry> apply(ChangeDraft draft, Change change, Map<FilePath, Content> puts)
+            throws ChangeRefusedException {
+        List<FileEntry> before;
+        List<FileEntry> entries;
         Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
-        List<FileEntry> entries = new ArrayList<>();
         synchronized (this) {
-            Map<FilePath, FileEntry> before = present(change);
-            Session session = Objects.requireNonNull(manifest.session(SELF));
-            var unused = manifest.apply(
-                    manifest.appliedIndex() + 1,
-                    LogEntries.changes(
-                            SELF,
-                            session.epoch(),
-                            session.sequence() + 1,
-                            List.of(LogEntries.encode(change.inRound(manifest.round()))),
-                            0,
-                            0));
-            Outcome outcome = Objects.requireNonNull(manifest.session(SELF)).outcome(0);
+            Map<FilePath, FileEntry> present = present(change);
+            Outcome outcome = applyToManifest(change);
             if (outcome != Outcome.DONE) {
-                boolean isConflict = outcome == Outcome.CONFLICT;
-                throw new ChangeRefusedException(
-                        isConflict ? ChangeRefusedException.Reason.CONFLICT : ChangeRefusedException.Reason.INVALID,
-                        isConflict
-                                ? "The change conflicts with registered files: one of " + paths(change)
-                                        + " is not as expected, or would be both a file and a directory"
-                                : "The change breaks a rule of the manifest",
-                        before);
+                throw draft.rejection(outcome, present, manifest);
             }
-            Instant now = clock.instant();
-            before.forEach((path, entry) -> {
-                FileEntry after = get(path);
-                if (after == null || !after.version().equals(entry.version())) {
-                    deleted.put(
-                            Key.of(entry),
-                            new Earlier(new DeletedFile(entry, now), Objects.requireNonNull(contents.remove(path))));
-                    switches++;
-                }
-            });
-            puts.forEach((path, content) -> {
-                FileEntry entry = Objects.requireNonNull(get(path));
-                deleted.remove(Key.of(entry));
-                if (contents.put(path, content) == null) {
-                    switches++;
-                }
-                entries.add(entry);
-                CompletableFuture<FileEntry> waiting = awaited.remove(path);
+            before = List.copyOf(present.values());
+            entries = change.puts().stream()
+                    .map(put -> Objects.requireNonNull(manifest.get(put.path())))
+                    .toList();
+            Switched effect = switchContents(before, entries, puts);
+            if (announcements != null) {
+                announcements.switched(effect);
+            }
+            for (FileEntry entry : entries) {
+                CompletableFuture<FileEntry> waiting = awaited.remove(entry.path());
                 if (waiting != null) {
                     arrived.put(waiting, entry);
                 }
-            });
+            }
         }
+        // The views come last, because a node does not promise them to the other callbacks either.
+        deliverEvents();
         arrived.forEach(CompletableFuture::complete);
+        followers.changed(Stream.concat(before.stream(), entries.stream()).toList());
         return entries;
     }
 
-    private static List<FilePath> paths(Change change) {
-        List<FilePath> paths = new ArrayList<>(
-                change.deletes().stream().map(Change.Delete::path).toList());
-        change.puts().forEach(put -> paths.add(put.path()));
-        return paths;
+    private Outcome applyToManifest(Change change) throws ChangeRefusedException {
+        LogEntries.Encoded encoded = LogEntries.encode(change.inRound(manifest.round()));
+        if (encoded.bytes() > WriterSettings.defaults().maxEntryBytes()) {
+            throw Writer.tooLarge(encoded, WriterSettings.defaults());
+        }
+        Session session = Objects.requireNonNull(manifest.session(SELF));
+        var unused = manifest.apply(
+                manifest.appliedIndex() + 1,
+                LogEntries.changes(SELF, session.epoch(), session.sequence() + 1, List.of(encoded), 0, 0));
+        return Objects.requireNonNull(manifest.session(SELF)).outcome(0);
+    }
+
+    /** Makes the bytes follow the manifest. {@code before} are the former entries of the change's paths, and {@code after} those of its puts. */
+    private Switched switchContents(List<FileEntry> before, List<FileEntry> after, Map<FilePath, Content> puts) {
+        Instant now = clock.instant().truncatedTo(ChronoUnit.MILLIS);
+        List<FileEntry> published = new ArrayList<>();
+        Map<FilePath, FileEntry> replaced = new HashMap<>();
+        List<FileEntry> removed = new ArrayList<>();
+        for (FileEntry old : before) {
+            FileEntry next = manifest.get(old.path());
+            if (next == null || !next.version().equals(old.version())) {
+                Content content = Objects.requireNonNull(contents.remove(old.path()));
+                deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content));
+                if (next == null) {
+                    removed.add(old);
+                } else {
+                    replaced.put(old.path(), old);
+                }
+            }
+        }
+        for (FileEntry entry : after) {
+            deleted.remove(Key.of(entry));
+            if (contents.put(entry.path(), Objects.requireNonNull(puts.get(entry.path()))) == null) {
+                published.add(entry);
+            }
+        }
+        return new Switched(published, replaced, removed);
     }
 
     private Map<FilePath, FileEntry> present(Change change) {
         Map<FilePath, FileEntry> present = new LinkedHashMap<>();
-        for (FilePath path : paths(change)) {
-            FileEntry entry = get(path);
-            if (entry != null) {
-                present.put(path, entry);
-            }
-        }
+        Stream.concat(
+                        change.deletes().stream().map(Change.Delete::path),
+                        change.puts().stream().map(Change.Put::path))
+                .map(manifest::get)
+                .filter(Objects::nonNull)
+                .forEach(entry -> present.put(entry.path(), entry));
         return present;
     }
 
@@ -410,38 +537,50 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
-            try (ReadableByteChannel channel = Files.newByteChannel(source)) {
-                return put(path, channel, attributes);
+            try (SeekableByteChannel channel = Files.newByteChannel(source)) {
+                draft.requireNew(path);
+                return add(path, Content.read(PutSource.of(source, channel)), clock.instant(), attributes);
             }
         }
 
         @Override
-        public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes) throws IOException {
+        public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
+                throws IOException, StorageException {
             draft.requireNew(path);
-            return add(path, Content.read(source), clock.instant(), attributes);
+            return add(path, Content.read(PutSource.of(path, source)), clock.instant(), attributes);
         }
 
         @Override
         public NewFile create(FilePath path, long sizeHint) {
             draft.requireNew(path);
-            List<ByteString> pieces = new ArrayList<>();
             return new NewFile() {
+                /** Null after the end. */
+                private @Nullable List<ByteString> pieces = new ArrayList<>();
+
+                private List<ByteString> pieces() {
+                    if (pieces == null) {
+                        throw new IllegalStateException("The put of " + path + " has ended");
+                    }
+                    return pieces;
+                }
+
                 @Override
                 public void write(ByteBuffer bytes) {
-                    pieces.add(ByteString.copyFrom(bytes));
+                    pieces().add(ByteString.copyFrom(bytes));
                 }
 
                 @Override
                 public Sha256 finish(Attributes attributes) {
                     draft.requireNew(path);
-                    Content content = Content.of(ByteString.copyFrom(pieces));
+                    Content content = Content.of(ByteString.copyFrom(pieces()));
+                    close();
                     add(path, content, clock.instant(), attributes);
                     return content.digests().whole();
                 }
 
                 @Override
                 public void close() {
-                    pieces.clear();
+                    pieces = null;
                 }
             };
         }
@@ -449,31 +588,36 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange register(FilePath path, Attributes attributes) throws StorageException {
             draft.requireNew(path);
-            throw new StorageException(
-                    "There is no file " + path + " to register: files in memory have no storage root");
+            FileEntry registered = get(path);
+            Content content = registered == null ? null : find(registered);
+            if (content == null) {
+                throw new StorageException(
+                        "There is no file " + path + " to register: files in memory have no storage root");
+            }
+            return add(path, content, clock.instant(), attributes);
         }
 
         @Override
         public FileChange restore(DeletedFile file) throws StorageException {
             FileEntry entry = file.entry();
             draft.requireNew(entry.path());
-            Content content = find(entry);
-            if (content == null) {
-                throw new StorageException("The bytes of " + entry.version() + " are gone");
+            Earlier earlier;
+            synchronized (InMemoryFileReplication.this) {
+                earlier = deleted.get(Key.of(entry));
             }
-            return add(entry.path(), content, entry.createdAt(), entry.attributes())
+            if (earlier == null) {
+                throw new StorageException("The bytes of " + entry.path() + " are no longer kept: put the file again");
+            }
+            return add(entry.path(), earlier.content(), entry.createdAt(), entry.attributes())
                     .expect(entry.path(), null);
         }
 
         @Override
         public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
             draft.requireNew(entry.path());
-            Content content = Content.read(copy);
+            Content content = Content.read(new PutSource(copy, entry.sizeBytes(), copied -> {}));
             if (!content.digests().whole().equals(entry.sha256())) {
-                throw new StorageException(
-                        StorageException.Kind.CHANGED,
-                        "The copy of " + entry.path() + " has the SHA-256 "
-                                + content.digests().whole() + ", not " + entry.sha256());
+                throw ChangeDraft.otherContent(entry, content.digests().whole());
             }
             return add(entry.path(), content, entry.createdAt(), entry.attributes());
         }
@@ -534,26 +678,25 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange attach(byte[] bytes) {
+            draft.attach(bytes);
             return this;
         }
 
         @Override
         public FileChange copies(int least) {
-            if (least < 1) {
-                throw new IllegalArgumentException("A file cannot have " + least + " copies: ask for at least 1");
-            }
+            ChangeDraft.requireCopies(least);
             return this;
         }
 
         @Override
         public List<FileEntry> commit() throws IOException {
-            return apply(draft.commit(ByteString.EMPTY), puts);
+            return apply(draft, draft.commit(), puts);
         }
 
         @Override
         public CompletableFuture<List<FileEntry>> commitAsync() {
-            Change change = draft.commit(ByteString.EMPTY);
-            return done(() -> apply(change, puts));
+            Change change = draft.commit();
+            return done(() -> apply(draft, change, puts));
         }
 
         @Override

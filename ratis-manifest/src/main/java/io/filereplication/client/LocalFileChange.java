@@ -1,7 +1,6 @@
 package io.filereplication.client;
 
 import io.filereplication.Attributes;
-import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
@@ -22,7 +21,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.ReadableByteChannel;
-import java.nio.channels.SeekableByteChannel;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
@@ -37,8 +35,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.stream.Collectors;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -54,8 +50,6 @@ final class LocalFileChange implements FileChange {
     private static final int COPY_BYTES = 1 << 20;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
-    /** An error message names at most this many conflicts. */
-    private static final int NAMED_CONFLICTS = 10;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration SUPERSEDED_POLL = Duration.ofMillis(500);
@@ -76,7 +70,6 @@ final class LocalFileChange implements FileChange {
     /** The recipes of concatenations. They are never registered. */
     private final List<PendingFile> recipes = new ArrayList<>();
 
-    private ByteString application = ByteString.EMPTY;
     private int copies;
     private boolean isPartOfTree;
     /** True once the kept bytes are released. Read by other threads. */
@@ -91,54 +84,33 @@ final class LocalFileChange implements FileChange {
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
         try (FileChannel channel = FileChannel.open(source, StandardOpenOption.READ)) {
-            SourceFile file = SourceFile.stat(source);
-            return put(path, channel, attributes, channel.size(), file::requireUnchanged);
+            return add(write(path, PutSource.of(source, channel)), attributes);
         }
     }
 
     @Override
     public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException {
-        if (!(source instanceof SeekableByteChannel file) || file.size() == 0) {
-            return put(path, source, attributes, 0, copied -> {});
-        }
-        long size = file.size();
-        long rest = Math.max(0, size - file.position());
-        return put(path, source, attributes, rest, copied -> {
-            if (copied != rest || file.size() != size) {
-                throw SourceFile.changed("The source of " + path, rest, copied);
-            }
-        });
-    }
-
-    /** Throws if the source has changed since the first of the {@code copied} bytes was read. */
-    @FunctionalInterface
-    private interface SourceCheck {
-        void requireUnchanged(long copied) throws IOException, StorageException;
-    }
-
-    private FileChange put(
-            FilePath path, ReadableByteChannel source, Attributes attributes, long sizeHint, SourceCheck check)
-            throws IOException, StorageException {
-        return add(write(path, source, sizeHint, check), attributes);
+        return add(write(path, PutSource.of(path, source)), attributes);
     }
 
     /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
-    private PendingFile write(FilePath path, ReadableByteChannel source, long sizeHint, SourceCheck check)
-            throws IOException, StorageException {
+    private PendingFile write(FilePath path, PutSource source) throws IOException, StorageException {
         draft.requireNew(path);
         limitOpenFiles();
-        try (PutFile file = node.files().beginPut(path, sizeHint)) {
-            ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(sizeHint));
+        try (PutFile file = node.files().beginPut(path, source.sizeHint())) {
+            ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()));
             long copied = 0;
-            for (int read = source.read(buffer); read >= 0; read = source.read(buffer)) {
+            for (int read = source.channel().read(buffer);
+                    read >= 0;
+                    read = source.channel().read(buffer)) {
                 copied += read;
                 if (!buffer.hasRemaining()) {
                     file.write(buffer.flip());
                     buffer.clear();
                 }
             }
-            check.requireUnchanged(copied);
+            source.check().requireUnchanged(copied);
             file.write(buffer.flip());
             return opened(file.finish());
         }
@@ -233,13 +205,11 @@ final class LocalFileChange implements FileChange {
 
     @Override
     public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-        PendingFile file = write(entry.path(), copy, entry.sizeBytes(), copied -> {});
+        PendingFile file = write(entry.path(), new PutSource(copy, entry.sizeBytes(), copied -> {}));
         if (!file.sha256().equals(entry.sha256())) {
             open.remove(file);
             file.close();
-            throw new StorageException(
-                    StorageException.Kind.CHANGED,
-                    "The copy of " + entry.path() + " has the SHA-256 " + file.sha256() + ", not " + entry.sha256());
+            throw ChangeDraft.otherContent(entry, file.sha256());
         }
         return add(file, entry.createdAt(), entry.attributes());
     }
@@ -341,15 +311,13 @@ final class LocalFileChange implements FileChange {
 
     @Override
     public FileChange attach(byte[] bytes) {
-        application = ByteString.copyFrom(bytes);
+        draft.attach(bytes);
         return this;
     }
 
     @Override
     public FileChange copies(int least) {
-        if (least < 1) {
-            throw new IllegalArgumentException("A file cannot have " + least + " copies: ask for at least 1");
-        }
+        ChangeDraft.requireCopies(least);
         copies = least;
         return this;
     }
@@ -366,7 +334,7 @@ final class LocalFileChange implements FileChange {
     }
 
     CompletableFuture<List<FileEntry>> submit() {
-        Change change = draft.commit(application);
+        Change change = draft.commit();
         CompletableFuture<List<FileEntry>> done = new CompletableFuture<>();
         boolean submitted = false;
         try {
@@ -453,53 +421,9 @@ final class LocalFileChange implements FileChange {
                 // This includes an expired change whose caller already got an OutcomeUnknownException. Its later() then
                 // reports that the change had no effect.
                 release();
-                done.completeExceptionally(rejection(result));
+                done.completeExceptionally(draft.rejection(result.outcome(), result.present(), node.manifest()));
             }
         });
-    }
-
-    private ChangeRefusedException rejection(ChangeResult result) {
-        if (result.outcome() == Outcome.INVALID) {
-            return new ChangeRefusedException(
-                    ChangeRefusedException.Reason.INVALID, "The change breaks a rule of the manifest", Map.of());
-        }
-        List<String> reasons = new ArrayList<>();
-        draft.expected().forEach((path, wanted) -> {
-            FileEntry now = result.present().get(path);
-            boolean isAsExpected =
-                    now == null ? wanted.version() == null : now.lsn().equals(wanted.version());
-            if (!isAsExpected) {
-                reasons.add(now == null ? path + " is not registered any more" : path + " is registered as " + now);
-            }
-        });
-        if (reasons.isEmpty()) {
-            Set<FilePath> deletes = draft.deleted();
-            puts.keySet().forEach(path -> addInTheWay(path, deletes, reasons));
-        }
-        if (reasons.isEmpty()) {
-            reasons.add("a registered file changed at the same time");
-        }
-        int more = reasons.size() - NAMED_CONFLICTS;
-        String why = reasons.stream().limit(NAMED_CONFLICTS).collect(Collectors.joining("; "))
-                + (more > 0 ? "; and " + more + " others" : "");
-        return new ChangeRefusedException(
-                ChangeRefusedException.Reason.CONFLICT,
-                "The change conflicts with registered files: " + why,
-                result.present());
-    }
-
-    /** Adds the reason why {@code path} cannot be a file: a parent is a file, or {@code path} is a directory. */
-    private void addInTheWay(FilePath path, Set<FilePath> deletes, List<String> reasons) {
-        for (FilePath above = path.parent(); above != null; above = above.parent()) {
-            boolean staysFile = node.manifest().get(above) != null && !deletes.contains(above);
-            if (staysFile || puts.containsKey(above)) {
-                reasons.add(above + " is a file, so " + path + " cannot be below it");
-            }
-        }
-        node.manifest().page(path + "/", null, deletes.size() + 1).stream()
-                .filter(below -> !deletes.contains(below.path()))
-                .findFirst()
-                .ifPresent(below -> reasons.add(path + " is a directory that contains " + below.path()));
     }
 
     /** Waits until the puller has published the registered files from the kept bytes. */

@@ -10,9 +10,11 @@ import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FileToHold;
+import io.filereplication.FollowedViews;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
@@ -55,6 +57,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     private final Supplier<CompletableFuture<Void>> barrier;
     private final NodeLog log;
     private final PendingCalls pending = new PendingCalls();
+    private final ViewFollowers followers;
 
     private volatile boolean closed;
 
@@ -63,6 +66,10 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         this.node = node;
         this.barrier = barrier;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
+        this.followers = new ViewFollowers(
+                node.application(), node.scheduler(), directory -> node.files().link(List.of(), directory), log);
+        node.manifest().addListener(followers);
+        node.files().watchSwitches(effect -> followers.changed(effect.published()));
     }
 
     @Override
@@ -269,23 +276,28 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
         FileEntry registered = node.manifest().get(path);
+        if (registered != null && !closed && node.files().isPublished(registered)) {
+            // Otherwise a short timeout could end before a worker has completed the future.
+            return node.handOver(CompletableFuture.completedFuture(registered));
+        }
         Lsn atLeast = registered == null ? new Lsn(0, 0) : registered.contentLsn();
         if (registered != null) {
             node.puller().hurry(registered);
         }
-        return node.handOver(
-                node.puller().awaitLocal(path, atLeast).orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS));
+        return node.handOver(node.puller().awaitLocal(path, atLeast).orTimeout(nanos, TimeUnit.NANOSECONDS));
     }
 
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
+        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
         boolean isHere = node.files().isPublished(entry) || node.files().isKept(entry);
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
         return node.handOver(node.writeQuorum()
                 .hold(List.of(file), copies, isHere)
                 .thenApply(round -> entry)
-                .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS));
+                .orTimeout(nanos, TimeUnit.NANOSECONDS));
     }
 
     @Override
@@ -335,6 +347,42 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
                         StorageException.Kind.BUSY, pending.obstacle() + ", so no view was made: try again later");
             }
             node.scheduler().sleep(VIEW_POLL);
+        }
+    }
+
+    @Override
+    public FollowedViews follow(String prefix, Path directory) throws StorageException {
+        node.checkMayBlock();
+        return followers.follow(prefix, directory, new FollowedPrefix(beginView(prefix)));
+    }
+
+    /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
+    private static final class FollowedPrefix implements ViewFollowers.Source {
+        private final PendingView view;
+
+        FollowedPrefix(PendingView view) {
+            this.view = view;
+        }
+
+        @Override
+        public @Nullable Made<View> make(Path directory, long unless) throws StorageException {
+            Made<View> made;
+            try {
+                made = view.poll(directory, unless);
+            } catch (StorageException e) {
+                release();
+                throw e;
+            }
+            if (made == null) {
+                throw new StorageException(StorageException.Kind.BUSY, view.obstacle());
+            }
+            release();
+            return made.fingerprint() == unless ? null : made;
+        }
+
+        @Override
+        public void release() {
+            view.close();
         }
     }
 
@@ -514,6 +562,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     @Override
     public void close() {
         closed = true;
+        followers.nodeClosed();
         node.writer().close();
         node.scheduler().close();
         pending.close();

@@ -2,12 +2,16 @@ package io.filereplication.client;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PinnedFiles;
 import io.filereplication.pull.Puller;
 import io.filereplication.store.LocalFiles;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.security.MessageDigest;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -63,6 +67,37 @@ public final class PendingView implements AutoCloseable {
             return null;
         }
         return now.view();
+    }
+
+    /**
+     * Like {@link #poll(Path)}, but makes no links if the view has the fingerprint {@code unless}. The result has that fingerprint then.
+     */
+    public @Nullable Made<View> poll(Path directory, long unless) throws StorageException {
+        View view = poll(null);
+        if (view == null) {
+            return null;
+        }
+        // Before the links are made: if a file is repaired in between, the next view has another fingerprint.
+        long fingerprint = fingerprint(view.files(), files.inodes(view.files()));
+        return fingerprint == unless || poll(directory) != null ? new Made<>(directory, view, fingerprint) : null;
+    }
+
+    /**
+     * Returns a number other than 0 that identifies the files of a view. It covers their inodes, because the repair of a damaged file changes
+     * no entry, and the older view still has the damaged bytes.
+     */
+    static long fingerprint(List<FileEntry> entries, long[] inodes) {
+        MessageDigest digest = Sha256.newDigest();
+        ByteBuffer bytes = ByteBuffer.allocate(Sha256.BYTES + 2 * Long.BYTES + Integer.BYTES);
+        for (int i = 0; i < entries.size(); i++) {
+            FileEntry entry = entries.get(i);
+            entry.sha256().write(bytes.clear());
+            digest.update(bytes.putLong(entry.lsn().index())
+                    .putInt(entry.lsn().ordinal())
+                    .putLong(inodes[i])
+                    .flip());
+        }
+        return ByteBuffer.wrap(digest.digest()).getLong() | 1;
     }
 
     private @Nullable Chosen chooseManifest() throws StorageException {

@@ -158,11 +158,7 @@ public final class Writer implements AutoCloseable {
     public Pending submit(Change change) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
         if (encoded.bytes() > settings.maxEntryBytes()) {
-            return Pending.rejected(new ChangeRefusedException(
-                    ChangeRefusedException.Reason.INVALID,
-                    "The change has " + encoded.bytes() + " bytes, but a log entry holds at most "
-                            + settings.maxEntryBytes() + ": split it",
-                    Map.of()));
+            return Pending.rejected(tooLarge(encoded, settings));
         }
         int enabled = manifest.enabledFormat();
         if (encoded.format() > enabled) {
@@ -173,6 +169,14 @@ public final class Writer implements AutoCloseable {
                     Map.of()));
         }
         return add(new Call(change, encoded, 0, 0));
+    }
+
+    static ChangeRefusedException tooLarge(LogEntries.Encoded change, WriterSettings settings) {
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.INVALID,
+                "The change has " + change.bytes() + " bytes, but a log entry holds at most " + settings.maxEntryBytes()
+                        + ": split it",
+                Map.of());
     }
 
     /**

@@ -1,6 +1,9 @@
 package io.filereplication.client;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatNullPointerException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
@@ -10,36 +13,52 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
+import io.filereplication.FileEvents;
+import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FileReplication.Verified;
+import io.filereplication.FollowedViews;
+import io.filereplication.FollowedViews.Lease;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.channels.ReadableByteChannel;
+import java.nio.channels.SeekableByteChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The promises of every {@link FileReplication}. The tests share one group, so each has a directory of its own. */
 abstract class FileReplicationContract {
+    static final Duration LONG = Duration.ofSeconds(30);
     private static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
 
     @TempDir
@@ -47,7 +66,53 @@ abstract class FileReplicationContract {
 
     abstract FileReplication files();
 
-    private FileEntry put(String path, String text) throws Exception {
+    /** The events of {@link #files()}. */
+    abstract Heard heard();
+
+    static final class Heard implements FileEvents {
+        private final List<String> lines = new CopyOnWriteArrayList<>();
+        volatile Consumer<List<FileEntry>> onSwitch = published -> {};
+
+        @Override
+        public void onPublished(FileEntry entry) {
+            lines.add("published " + entry.path());
+        }
+
+        @Override
+        public void onReplaced(FileEntry before, FileEntry entry) {
+            lines.add("replaced " + entry.path() + " of " + before.sizeBytes() + " bytes");
+        }
+
+        @Override
+        public void onRemoved(FileEntry entry) {
+            lines.add("removed " + entry.path());
+        }
+
+        @Override
+        public void onSwitched(List<FileEntry> published, List<FileEntry> removed) {
+            lines.add("switched +" + paths(published) + " -" + paths(removed));
+            onSwitch.accept(published);
+        }
+
+        @Override
+        public void onReadinessChanged(boolean ready) {
+            lines.add("ready " + ready);
+        }
+
+        private static List<FilePath> paths(List<FileEntry> entries) {
+            return entries.stream().map(FileEntry::path).sorted().toList();
+        }
+
+        List<String> below(String prefix) {
+            return lines.stream().filter(line -> line.contains(prefix)).toList();
+        }
+    }
+
+    static ConditionFactory soon() {
+        return await().atMost(LONG).pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(10));
+    }
+
+    FileEntry put(String path, String text) throws Exception {
         return files().put(FilePath.of(path), source(text), Attributes.NONE);
     }
 
@@ -387,15 +452,7 @@ abstract class FileReplicationContract {
     @Test
     void aSourceWhoseBytesAreGoneIsAConflict() throws Exception {
         FileEntry other = put("gone/a", "never at gone/b");
-        FileEntry gone = new FileEntry(
-                FilePath.of("gone/b"),
-                other.sha256(),
-                other.sizeBytes(),
-                other.originNodeId(),
-                other.createdAt(),
-                other.attributes(),
-                other.contentLsn(),
-                other.lsn());
+        FileEntry gone = at("gone/b", other);
         try (FileChange change = files().change()) {
             assertThatThrownBy(() -> change.copy(gone, FilePath.of("gone/c"), HOT))
                     .isInstanceOf(ChangeRefusedException.class)
@@ -471,5 +528,466 @@ abstract class FileReplicationContract {
 
         assertThat(files().list("tree/", "/", "", 10)).containsExactly(first, directory, last);
         assertThat(files().list("tree/", "/", "tree/b/", 10)).containsExactly(last);
+    }
+
+    // Events.
+
+    private void awaitEvents(String prefix, String... lines) {
+        soon().untilAsserted(() -> assertThat(heard().below(prefix)).containsExactly(lines));
+    }
+
+    @Test
+    void theFirstEventSaysThatTheNodeIsReady() {
+        soon().untilAsserted(() -> assertThat(heard().below("")).first().isEqualTo("ready true"));
+    }
+
+    @Test
+    void aChangeIsOneEventAfterThoseOfItsFiles() throws Exception {
+        try (FileChange change = files().change()) {
+            change.put(FilePath.of("event/1"), source("1"), HOT).put(FilePath.of("event/2"), source("2"), HOT);
+            change.commit();
+        }
+        try (FileChange change = files().change()) {
+            change.put(FilePath.of("event/2"), source("two"), HOT).put(FilePath.of("event/3"), source("3"), HOT);
+            change.delete(FilePath.of("event/1")).delete(FilePath.of("event/never"));
+            change.commit();
+        }
+        try (FileChange change = files().change()) {
+            change.delete(FilePath.of("event/2")).delete(FilePath.of("event/3")).commit();
+        }
+
+        awaitEvents(
+                "event/",
+                "published event/1",
+                "published event/2",
+                "switched +[event/1, event/2] -[]",
+                "removed event/1",
+                "replaced event/2 of 1 bytes",
+                "published event/3",
+                "switched +[event/2, event/3] -[event/1]",
+                "removed event/2",
+                "removed event/3",
+                "switched +[] -[event/2, event/3]");
+    }
+
+    @Test
+    void changesWithoutAVisibleEffectOnTheDiskCauseNoEvent() throws Exception {
+        FileEntry entry = put("quiet/a", "text");
+        put("quiet/a", "text");
+        files().put(entry.path(), source("text"), HOT);
+        assertThatThrownBy(() -> put("quiet/a/b", "text")).isInstanceOf(ChangeRefusedException.class);
+        FileEntry hidden = put(FilePath.HIDDEN_PREFIX + "quiet/part", "text");
+        try (FileChange change = files().change()) {
+            change.move(hidden, FilePath.of("quiet/b")).commit();
+        }
+
+        awaitEvents(
+                "quiet/",
+                "published quiet/a",
+                "switched +[quiet/a] -[]",
+                "published quiet/b",
+                "switched +[quiet/b] -[]");
+    }
+
+    @Test
+    void anEventMayReadPutAndThrow() throws Exception {
+        heard().onSwitch = published -> {
+            if (published.size() == 1 && published.get(0).path().value().equals("again/a")) {
+                unchecked(() -> put("again/b", text("again/a")));
+                throw new IllegalStateException("a bug of the application");
+            }
+        };
+        try {
+            put("again/a", "text");
+            awaitEvents(
+                    "again/",
+                    "published again/a",
+                    "switched +[again/a] -[]",
+                    "published again/b",
+                    "switched +[again/b] -[]");
+        } finally {
+            heard().onSwitch = published -> {};
+        }
+    }
+
+    private static <T> T unchecked(Callable<T> call) {
+        try {
+            return call.call();
+        } catch (Exception e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    // Followed views.
+
+    static void awaitView(FollowedViews views, String path, String text) {
+        soon().untilAsserted(() -> {
+            try (Lease lease = views.acquire(LONG)) {
+                assertThat(lease.directory().resolve(path)).hasContent(text);
+            }
+        });
+    }
+
+    private static List<Path> list(Path directory) throws IOException {
+        try (Stream<Path> all = Files.list(directory)) {
+            return all.toList();
+        }
+    }
+
+    @Test
+    void aFollowedViewStaysUntilItIsReplacedAndReleased() throws Exception {
+        FileEntry old = put("follow/a", "old");
+        Path directory = outside.resolve("deep/views");
+        FollowedViews views = files().follow("follow/", directory);
+        Lease first = views.acquire(LONG);
+        views.acquire(LONG).close();
+        assertThat(first.view().files()).containsExactly(old);
+
+        FileEntry next = put("follow/a", "new");
+        awaitView(views, "follow/a", "new");
+        assertThat(first.directory().resolve("follow/a")).hasContent("old");
+        first.close();
+        soon().until(() -> Files.notExists(first.directory()));
+
+        Lease last = views.acquire(Duration.ZERO);
+        assertThat(last.view().logIndex()).isGreaterThanOrEqualTo(next.lsn().index());
+        views.close();
+        views.close();
+        assertThatIllegalStateException().isThrownBy(() -> views.acquire(LONG));
+        assertThat(last.directory().resolve("follow/a")).hasContent("new");
+        last.close();
+        assertThat(list(directory)).isEmpty();
+    }
+
+    @Test
+    void aCallbackHearsOfEachViewButNotOfOtherPrefixes() throws Exception {
+        List<List<FileEntry>> seen = new CopyOnWriteArrayList<>();
+        try (FollowedViews views = files().follow("called/", outside.resolve("views"))) {
+            views.onNewView(() -> {
+                try (Lease lease = unchecked(() -> views.acquire(Duration.ZERO))) {
+                    seen.add(lease.view().files());
+                }
+            });
+            soon().until(() -> seen.size() == 1);
+            put("uncalled/a", "text");
+            FileEntry entry = put("called/a", "text");
+            soon().until(() -> seen.size() == 2);
+            put("called/a", "text");
+            FileEntry hot = files().put(entry.path(), source("text"), HOT);
+            soon().until(() -> seen.size() == 3);
+            files().delete(entry.path());
+
+            soon().untilAsserted(
+                            () -> assertThat(seen).containsExactly(List.of(), List.of(entry), List.of(hot), List.of()));
+        }
+    }
+
+    @Test
+    void twoFollowersShareADirectoryWithOtherFiles() throws Exception {
+        Path directory = Files.createDirectory(outside.resolve("views"));
+        Path foreign = Files.createDirectory(directory.resolve("view-1"));
+        put("shared/a", "text");
+        try (FollowedViews one = files().follow("shared/", directory)) {
+            awaitView(one, "shared/a", "text");
+            try (FollowedViews two = files().follow("shared/a", directory)) {
+                awaitView(two, "shared/a", "text");
+            }
+            awaitView(one, "shared/a", "text");
+        }
+        assertThat(list(directory)).containsExactly(foreign);
+    }
+
+    @Test
+    void aViewNeedsAPlace() throws Exception {
+        assertThatThrownBy(() -> files().view("place/", outside.resolve("no/view"), LONG))
+                .isInstanceOf(StorageException.class)
+                .hasMessageEndingWith("no does not exist: create this directory first");
+        assertThatThrownBy(() -> files().view("place/", outside, LONG))
+                .isInstanceOf(StorageException.class)
+                .hasMessageEndingWith("exists already: a view needs a new directory");
+        assertThatThrownBy(() -> files().follow("place/", source("a file"))).isInstanceOf(StorageException.class);
+        assertThat(files().view("place/", outside.resolve("empty"), Duration.ZERO)
+                        .files())
+                .isEmpty();
+        assertThat(outside.resolve("empty")).isEmptyDirectory();
+    }
+
+    // Reading.
+
+    @Test
+    void aReplacedOrDeletedFileCanBeOpenedByItsEntry() throws Exception {
+        FileEntry old = put("entry/a", "old");
+        FileEntry next = put("entry/a", "new");
+        try (OpenFile file = files().open(old)) {
+            assertThat(read(file)).isEqualTo("old");
+            assertThat(file.path()).isEqualTo(old.path());
+        }
+        files().delete(old.path());
+        try (OpenFile file = files().open(next)) {
+            assertThat(read(file)).isEqualTo("new");
+        }
+        assertThatThrownBy(() -> files().open(at("entry/never", old))).isInstanceOf(FileNotLocalException.class);
+        assertThat(files().verify(next, 0)).isEqualTo(Verified.REPLACED);
+    }
+
+    private static FileEntry at(String path, FileEntry other) {
+        return new FileEntry(
+                FilePath.of(path),
+                other.sha256(),
+                other.sizeBytes(),
+                other.originNodeId(),
+                other.createdAt(),
+                other.attributes(),
+                other.contentLsn(),
+                other.lsn());
+    }
+
+    @Test
+    void aClosedFileCannotBeRead() throws Exception {
+        OpenFile file = files().open(put("closed/a", "text"));
+        file.close();
+        file.close();
+
+        assertThatThrownBy(() -> file.read(ByteBuffer.allocate(1), 0)).isInstanceOf(StorageException.class);
+        assertThat(file.sizeBytes()).isEqualTo(4);
+    }
+
+    @Test
+    void aReadChecksItsArguments() throws Exception {
+        try (OpenFile file = files().open(put("read/a", "text"))) {
+            assertThatIllegalArgumentException().isThrownBy(() -> file.read(ByteBuffer.allocate(1), -1));
+            assertThatIllegalArgumentException()
+                    .isThrownBy(() -> file.read(ByteBuffer.allocate(1).asReadOnlyBuffer(), 0));
+            assertThat(file.read(ByteBuffer.allocate(1), 1L << 40)).isEqualTo(-1);
+        }
+    }
+
+    @Test
+    void aReadIntoAFullBufferIsNotTheEnd() throws Exception {
+        try (OpenFile file = files().open(put("full/a", "text"))) {
+            assertThat(file.read(ByteBuffer.allocate(0), 0)).isZero();
+            assertThat(file.read(ByteBuffer.allocate(0), 4)).isZero();
+        }
+    }
+
+    @Test
+    void aListingChecksItsLimit() throws Exception {
+        put("limit/a", "text");
+
+        assertThatIllegalArgumentException().isThrownBy(() -> files().list("limit/", null, -1));
+        assertThat(files().list("limit/", null, Integer.MAX_VALUE)).hasSize(1);
+        assertThat(files().list("limit/../", null, 1)).isEmpty();
+    }
+
+    @Test
+    void aLocalFileIsAwaitedWithAnyTimeout() throws Exception {
+        FileEntry entry = put("timeout/a", "text");
+        Duration forever = ChronoUnit.FOREVER.getDuration();
+
+        for (int i = 0; i < 200; i++) {
+            assertThat(files().awaitLocal(entry.path(), Duration.ZERO).get(30, TimeUnit.SECONDS))
+                    .isEqualTo(entry);
+        }
+        assertThat(files().awaitLocal(entry.path(), forever)).succeedsWithin(LONG);
+        assertThat(files().awaitCopies(entry, 1, forever)).succeedsWithin(LONG);
+    }
+
+    @Test
+    void newAttributesChangeTheLastSwitch() throws Exception {
+        FileEntry entry = put("last/a", "text");
+        long before = files().lastSwitch();
+
+        files().put(entry.path(), source("text"), HOT);
+
+        assertThat(files().lastSwitch()).isNotEqualTo(before);
+        assertThat(files().verify(entry, 0)).isEqualTo(Verified.WHOLE);
+    }
+
+    // Writing.
+
+    @Test
+    void aFileIsWrittenPieceByPiece() throws Exception {
+        try (FileChange change = files().change();
+                FileChange.NewFile file = change.create(FilePath.of("pieces/a"), -1)) {
+            ByteBuffer piece = ByteBuffer.wrap("one,".getBytes(StandardCharsets.UTF_8));
+            file.write(piece);
+            assertThat(piece.hasRemaining()).isFalse();
+            file.write(piece.rewind());
+            Sha256 digest = file.finish(HOT);
+
+            assertThatIllegalArgumentException().isThrownBy(() -> file.finish(HOT));
+            assertThatIllegalStateException().isThrownBy(() -> file.write(piece.rewind()));
+            assertThat(change.commit().get(0).sha256()).isEqualTo(digest);
+        }
+        assertThat(text("pieces/a")).isEqualTo("one,one,");
+    }
+
+    @Test
+    void aClosedNewFileIsNotAddedToItsChange() throws Exception {
+        try (FileChange change = files().change()) {
+            FileChange.NewFile file = change.create(FilePath.of("dropped/a"), 0);
+            file.write(ByteBuffer.allocate(3));
+            file.close();
+
+            assertThatIllegalStateException().isThrownBy(() -> file.finish(HOT));
+            assertThat(change.commit()).isEmpty();
+        }
+    }
+
+    @Test
+    void aChangeThatIsClosedWithoutACommitHasNoEffect() throws Exception {
+        FileEntry entry = put("unsent/a", "text");
+        FilePath other = FilePath.of("unsent/b");
+        FileChange change = files().change().delete(entry.path()).put(other, source("text"), HOT);
+        change.close();
+        change.close();
+
+        assertThat(files().list("unsent/", null, 10)).containsExactly(entry);
+        assertThatIllegalStateException().isThrownBy(change::commitAsync);
+        assertThatIllegalStateException().isThrownBy(() -> change.put(other, source("text"), HOT));
+        assertThatIllegalStateException().isThrownBy(() -> change.create(other, 0));
+        assertThatIllegalStateException().isThrownBy(() -> change.register(other, HOT));
+        assertThatIllegalStateException().isThrownBy(() -> change.copy(entry, other, HOT));
+        assertThatIllegalStateException().isThrownBy(() -> change.copyInBackground(entry, other, HOT));
+        assertThatIllegalStateException().isThrownBy(() -> change.concatenate(other, List.of(entry), HOT));
+        assertThatIllegalStateException().isThrownBy(() -> change.attributes(other, HOT));
+    }
+
+    @Test
+    void aChangeIsCommittedOnceAndReturnsItsPutsInOrder() throws Exception {
+        FileEntry entry = put("order/source", "text");
+        try (FileChange change = files().change().attach(new byte[3]).copies(1)) {
+            change.put(FilePath.of("order/z"), source("z"), HOT);
+            change.copyInBackground(entry, FilePath.of("order/a"), HOT);
+            change.concatenate(FilePath.of("order/m"), List.of(), HOT);
+
+            assertThat(change.commit())
+                    .extracting(file -> file.path().value())
+                    .containsExactly("order/z", "order/a", "order/m");
+            assertThatIllegalStateException().isThrownBy(change::commit);
+        }
+        assertThat(texts("order/")).containsExactly("a=text", "m=", "source=text", "z=z");
+    }
+
+    @Test
+    void aConflictNamesItsReason() throws Exception {
+        FileEntry entry = put("reason/a", "text");
+        try (FileChange change = files().change()) {
+            change.put(entry.path(), source("other"), HOT).expect(entry.path(), null);
+
+            assertThat(change.commitAsync())
+                    .failsWithin(LONG)
+                    .withThrowableOfType(ExecutionException.class)
+                    .withCauseInstanceOf(ChangeRefusedException.class)
+                    .withMessageContaining("reason/a is registered as " + entry);
+        }
+        assertThatThrownBy(() -> put("reason", "text")).hasMessageContaining("is a directory that contains reason/a");
+    }
+
+    @Test
+    void aChangeMustFitIntoALogEntry() {
+        try (FileChange change = files().change()) {
+            change.delete(FilePath.of("large/a")).attach(new byte[5 << 20]);
+
+            assertThat(catchThrowableOfType(ChangeRefusedException.class, change::commit))
+                    .extracting(ChangeRefusedException::reason)
+                    .isEqualTo(ChangeRefusedException.Reason.INVALID);
+        }
+        try (FileChange change = files().change()) {
+            for (int i = 0; i <= 10_000; i++) {
+                change.delete(FilePath.of("large/" + i));
+            }
+            assertThatIllegalArgumentException().isThrownBy(change::commit);
+        }
+    }
+
+    @Test
+    void aSourceThatGrowsWhileItIsReadIsRejected() throws Exception {
+        Path source = source("text");
+        try (FileChannel file = FileChannel.open(source, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
+            assertThatThrownBy(() -> files().put(FilePath.of("grows/a"), growing(file), HOT))
+                    .isInstanceOfSatisfying(
+                            StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.CHANGED));
+            assertThat(file.isOpen()).isTrue();
+        }
+        assertThatThrownBy(() -> files().put(FilePath.of("grows/a"), outside, HOT))
+                .isInstanceOf(IOException.class);
+        assertThat(files().get(FilePath.of("grows/a"))).isNull();
+    }
+
+    /** Appends a byte to {@code file} before the first read. */
+    private static SeekableByteChannel growing(FileChannel file) {
+        AtomicInteger reads = new AtomicInteger();
+        return (SeekableByteChannel) Proxy.newProxyInstance(
+                FileReplicationContract.class.getClassLoader(),
+                new Class<?>[] {SeekableByteChannel.class},
+                (proxy, method, arguments) -> {
+                    if (method.getName().equals("read") && reads.getAndIncrement() == 0) {
+                        file.write(ByteBuffer.allocate(1), file.size());
+                    }
+                    return method.invoke(file, arguments);
+                });
+    }
+
+    @Test
+    void aRegisteredFileCanBeRegisteredAgain() throws Exception {
+        FileEntry entry = put("twice/a", "text");
+
+        FileEntry hot = files().registerAsync(entry.path(), HOT).get(30, TimeUnit.SECONDS);
+
+        assertThat(hot.version()).isEqualTo(entry.version());
+        assertThat(hot.attributes()).isEqualTo(HOT);
+        assertThat(files().registerTreeAsync("twice/", HOT).get(30, TimeUnit.SECONDS))
+                .isEqualTo(new FileReplication.TreeResult(0, 0, 0, Map.of()));
+    }
+
+    @Test
+    void aVersionIsListedOnceAndRestoredOnce() throws Exception {
+        for (String text : List.of("one", "two", "one", "three")) {
+            put("once/a", text);
+        }
+        assertThat(files().versions("once/")).hasSize(2);
+        files().delete(FilePath.of("once/a"));
+        soon().until(() -> files().deleted("once/").size() == 3);
+        DeletedFile version = files().deleted("once/").get(0);
+
+        try (FileChange change = files().change().restore(version)) {
+            change.commit();
+        }
+        try (FileChange change = files().change()) {
+            assertThatThrownBy(() -> change.restore(version)).isInstanceOf(StorageException.class);
+        }
+        try (FileChange change =
+                files().change().restore(files().versions("once/").get(0))) {
+            assertThatThrownBy(change::commit).isInstanceOf(ChangeRefusedException.class);
+        }
+    }
+
+    @Test
+    void theTimeOfADeleteHasMilliseconds() throws Exception {
+        files().delete(put("millis/a", "text").path());
+        soon().until(() -> !files().deleted("millis/").isEmpty());
+
+        assertThat(files().deleted("millis/").get(0).at().getNano() % 1_000_000).isZero();
+    }
+
+    @Test
+    @SuppressWarnings("NullAway")
+    void nullIsRejectedAtOnce() throws Exception {
+        FileEntry entry = put("null/a", "text");
+        Path source = source("text");
+
+        assertThatNullPointerException().isThrownBy(() -> files().putAsync(null, source, HOT));
+        assertThatNullPointerException().isThrownBy(() -> files().deleteAsync(null));
+        assertThatNullPointerException().isThrownBy(() -> files().registerAsync(null, HOT));
+        assertThatNullPointerException().isThrownBy(() -> files().put(entry.path(), source, null));
+        assertThatNullPointerException().isThrownBy(() -> files().awaitLocal(entry.path(), null));
+        assertThatNullPointerException().isThrownBy(() -> files().awaitCopies(entry, 1, null));
+        assertThatNullPointerException().isThrownBy(() -> files().view("null/", outside.resolve("view"), null));
+        assertThatNullPointerException().isThrownBy(() -> files().follow(null, outside));
+        try (FileChange change = files().change()) {
+            assertThatNullPointerException().isThrownBy(() -> change.attach(null));
+            assertThatNullPointerException().isThrownBy(() -> change.delete(null));
+        }
     }
 }

@@ -2,14 +2,15 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
+import io.filereplication.FilePath;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles;
-import io.filereplication.store.PublishedFile;
+import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayDeque;
+import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -18,55 +19,65 @@ import org.slf4j.LoggerFactory;
  * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so a slow application
  * delays only its own events. Thread-safe; adding an event never blocks.
  */
-final class Announcements {
+public final class Announcements {
     private static final Logger LOG = LoggerFactory.getLogger(Announcements.class);
 
-    /** One call of {@code method}; {@code about} names its subject in the log. */
-    private record Event(String method, Object about, Consumer<FileEvents> call) {}
+    /** A queued event. The calls for the single files of a switch are made from it on delivery, so they need no space in the queue. */
+    private record Event(int files, Runnable calls) {}
 
     private final FileEvents events;
     private final Executor executor;
-    private final LocalFiles files;
     private final NodeLog log;
     private final Queue<Event> waiting = new ArrayDeque<>();
-    /** Number of dropped events that were not yet reported to the application. While this is above 0, new events are dropped too. */
+    private long waitingFiles;
+    /** Number of files in dropped events that were not yet reported to the application. While this is above 0, new events are dropped too. */
     private long missed;
 
     private boolean telling;
-    private boolean closed;
+    private volatile boolean closed;
     private boolean announcedReady;
 
-    Announcements(PullerHost host, LocalFiles files, NodeLog log) {
-        this.events = host.events();
-        this.executor = host.eventThread();
-        this.files = files;
+    /** {@code executor} runs the calls of {@code events}. */
+    public Announcements(FileEvents events, Executor executor, NodeLog log) {
+        this.events = events;
+        this.executor = executor;
         this.log = log;
     }
 
-    /** {@code replaced} is the previous file at the path, or null. */
-    void published(FileEntry entry, @Nullable PublishedFile replaced) {
-        if (entry.path().isHidden()) {
+    /** Must be called in the order of the switches. */
+    public void switched(Switched effect) {
+        if (events == FileEvents.NONE) {
             return;
         }
-        if (replaced == null) {
-            add(new Event("onPublished", entry.version(), told -> told.onPublished(entry)), null);
-        } else {
-            add(new Event("onReplaced", entry.version(), told -> told.onReplaced(replaced.entry(), entry)), null);
+        List<FileEntry> published = withoutHidden(effect.published());
+        List<FileEntry> removed = withoutHidden(effect.removed());
+        Map<FilePath, FileEntry> replaced = effect.replaced();
+        int files = published.size() + removed.size();
+        if (files > 0) {
+            add(new Event(files, () -> tellSwitch(published, replaced, removed)));
         }
     }
 
-    /**
-     * Adds no event if the path has a newer file by now. The event of the newer file may be queued already, and the last event must match
-     * the state of the path.
-     */
-    void removed(FileEntry entry) {
-        if (!entry.path().isHidden()) {
-            add(new Event("onRemoved", entry.version(), told -> told.onRemoved(entry)), entry);
+    private static List<FileEntry> withoutHidden(List<FileEntry> files) {
+        return files.stream().filter(file -> !file.path().isHidden()).toList();
+    }
+
+    private void tellSwitch(List<FileEntry> published, Map<FilePath, FileEntry> replaced, List<FileEntry> removed) {
+        removed.forEach(file -> call("onRemoved", file.version(), () -> events.onRemoved(file)));
+        for (FileEntry file : published) {
+            FileEntry before = replaced.get(file.path());
+            if (before == null) {
+                call("onPublished", file.version(), () -> events.onPublished(file));
+            } else {
+                call("onReplaced", file.version(), () -> events.onReplaced(before, file));
+            }
         }
+        FileEntry first = (published.isEmpty() ? removed : published).get(0);
+        call("onSwitched", first.version(), () -> events.onSwitched(published, removed));
     }
 
     /** Called by one serial task only. */
-    void readiness(boolean ready) {
+    public void readiness(boolean ready) {
         if (ready == announcedReady) {
             return;
         }
@@ -76,24 +87,25 @@ final class Announcements {
         } else {
             log.info(LOG, "not caught up any more: the status of this node says why");
         }
-        add(new Event("onReadinessChanged", ready, told -> told.onReadinessChanged(ready)), null);
+        if (events != FileEvents.NONE) {
+            add(new Event(1, () -> call("onReadinessChanged", ready, () -> events.onReadinessChanged(ready))));
+        }
     }
 
-    private void add(Event event, @Nullable FileEntry removed) {
-        if (events == FileEvents.NONE) {
-            return;
-        }
+    /** The last event may exceed the limit. Otherwise a large switch would be lost even for an application that keeps up. */
+    private void add(Event event) {
         boolean isFirstMissed = false;
         boolean isTold;
         synchronized (this) {
-            if (closed || (removed != null && isFollowed(removed))) {
+            if (closed) {
                 return;
             }
-            if (missed > 0 || waiting.size() >= FileEvents.MOST_WAITING) {
+            if (missed > 0 || waitingFiles >= FileEvents.MOST_WAITING) {
                 isFirstMissed = missed == 0;
-                missed++;
+                missed += event.files();
             } else {
                 waiting.add(event);
+                waitingFiles += event.files();
             }
             isTold = telling;
             telling = true;
@@ -101,7 +113,7 @@ final class Announcements {
         if (isFirstMissed) {
             log.warn(
                     LOG,
-                    "the application's FileEvents are too slow: {} events are waiting, and new events are dropped until these are delivered",
+                    "the application's FileEvents are too slow: the events of {} files are waiting, and new events are dropped until these are delivered",
                     FileEvents.MOST_WAITING);
         }
         if (!isTold) {
@@ -123,26 +135,31 @@ final class Announcements {
         }
     }
 
-    private boolean isFollowed(FileEntry removed) {
-        return files.published(removed.path()) != null;
-    }
-
     private void tell() {
         for (Event event = next(); event != null; event = next()) {
-            try {
-                event.call().accept(events);
-            } catch (Throwable e) { // also errors, for example of class loading
-                log.error(LOG, "the application's {} failed for {}", event.method(), event.about(), e);
+            event.calls().run();
+        }
+    }
+
+    /** {@code about} names the subject of the call in the log. */
+    private void call(String method, Object about, Runnable callback) {
+        try {
+            if (!closed) {
+                callback.run();
             }
+        } catch (Throwable e) { // also errors, for example of class loading
+            log.error(LOG, "the application's {} failed for {}", method, about, e);
         }
     }
 
     private synchronized @Nullable Event next() {
         Event next = closed ? null : waiting.poll();
-        if (next == null && missed > 0 && !closed) {
+        if (next != null) {
+            waitingFiles -= next.files();
+        } else if (missed > 0 && !closed) {
             long count = missed;
             missed = 0;
-            next = new Event("onMissed", count, told -> told.onMissed(count));
+            next = new Event(0, () -> call("onMissed", count, () -> events.onMissed(count)));
         }
         telling = next != null;
         return next;

@@ -31,7 +31,6 @@ final class PublishQueue {
     private final NodeLog log;
     private final Counters counters;
     private final Selection selection;
-    private final Announcements announcements;
     private final Readiness readiness;
     private final PendingChanges changes;
     private final PublishLine publishable;
@@ -50,7 +49,6 @@ final class PublishQueue {
             ActiveThreads threads,
             Counters counters,
             Selection selection,
-            Announcements announcements,
             Readiness readiness,
             PendingChanges changes,
             PublishLine publishable,
@@ -63,7 +61,6 @@ final class PublishQueue {
         this.log = log;
         this.counters = counters;
         this.selection = selection;
-        this.announcements = announcements;
         this.readiness = readiness;
         this.changes = changes;
         this.publishable = publishable;
@@ -139,11 +136,11 @@ final class PublishQueue {
             case PUBLISHED -> {
                 count(pull, begun);
                 queue.end(pull, "published");
-                tell(entry, outcome);
+                arrived(entry);
             }
             case ALREADY_HERE -> {
                 queue.end(pull, "it was here already");
-                tell(entry, outcome);
+                arrived(entry);
             }
             case SUPERSEDED -> {
                 if (queue.supersede(pull, "superseded or deleted before it was published")) {
@@ -183,11 +180,8 @@ final class PublishQueue {
         }
     }
 
-    private void tell(FileEntry file, Outcome outcome) {
+    private void arrived(FileEntry file) {
         try {
-            if (outcome.result() == Result.PUBLISHED) {
-                announcements.published(file, outcome.replaced());
-            }
             reconciler.arrived(file);
         } catch (RuntimeException e) {
             log.error(LOG, "{} is here, but a follow-up step failed", file.version(), e);
@@ -222,7 +216,7 @@ final class PublishQueue {
                     count(pull, begun);
                     queue.end(pull, "published with its change");
                 }
-                tell(file, outcome);
+                arrived(file);
             } else {
                 isDone = false;
                 if (!files.isKept(file)) {

@@ -90,15 +90,15 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
         selection = new Selection(config, log);
         counters = new Counters(config, scheduler, log);
-        announcements = new Announcements(host, files, log);
+        announcements = new Announcements(host.events(), host.eventThread(), log);
+        files.watchSwitches(announcements::switched);
         waiters = new LocalWaiters(scheduler::executeSoon);
         readiness = new Readiness(config, manifest, scheduler, threads, announcements);
         changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
         PublishLine publishable = new PublishLine(config.queueSize());
         queue = new PullQueue(config, scheduler, jitter, counters, readiness, changes, pins, publishable, wakeups);
         removals = new Removals(files, scheduler, threads, counters, wakeups, this::removed);
-        reconciler = new Reconciler(
-                manifest, files, counters, selection, announcements, changes, queue, removals, waiters, wakeups);
+        reconciler = new Reconciler(manifest, files, counters, selection, changes, queue, removals, waiters, wakeups);
         publishQueue = new PublishQueue(
                 files,
                 scheduler,
@@ -106,7 +106,6 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 threads,
                 counters,
                 selection,
-                announcements,
                 readiness,
                 changes,
                 publishable,

@@ -18,7 +18,6 @@ final class Reconciler {
     private final LocalFiles files;
     private final Counters counters;
     private final Selection selection;
-    private final Announcements announcements;
     private final PendingChanges changes;
     private final PullQueue queue;
     private final Removals removals;
@@ -32,7 +31,6 @@ final class Reconciler {
             LocalFiles files,
             Counters counters,
             Selection selection,
-            Announcements announcements,
             PendingChanges changes,
             PullQueue queue,
             Removals removals,
@@ -42,7 +40,6 @@ final class Reconciler {
         this.files = files;
         this.counters = counters;
         this.selection = selection;
-        this.announcements = announcements;
         this.changes = changes;
         this.queue = queue;
         this.removals = removals;
@@ -102,7 +99,6 @@ final class Reconciler {
 
     /** Called when the file was removed from its path. */
     void removed(PublishedFile file) {
-        announcements.removed(file.entry());
         recheck(file.path(), null);
     }
 

@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -166,6 +167,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Deletes files that no log entry can need any more, and partial files that this node does not need. */
     void collect() throws StorageException;
 
+    /**
+     * Passes each later switch to {@code watcher}, when all its names have changed. The next switch waits for this call, so the order is
+     * that of the disk, and {@code watcher} must not block or do I/O.
+     */
+    void watchSwitches(Consumer<Switched> watcher);
+
     // Views.
 
     /** Returns the published files as they are between two switches, in path order. */
@@ -180,6 +187,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the directory is on another file system
      */
     boolean link(List<FileEntry> files, Path directory) throws StorageException;
+
+    /** Returns the inode that {@link #link} would link for each file, in order; 0 if the file is not here. Waits for a running switch. */
+    long[] inodes(List<FileEntry> files);
 
     /** A number that changes with each switch, also across restarts. From memory. */
     long lastSwitch();
@@ -311,19 +321,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /**
      * The outcome of publishing one file.
      *
-     * @param replaced the previous published file at the path, or null
      * @param failure the reason of a failure, or null
      */
-    record Outcome(
-            Result result,
-            @Nullable PublishedFile replaced,
-            @Nullable StorageException failure) {
+    record Outcome(Result result, @Nullable StorageException failure) {
         static Outcome of(Result result) {
-            return new Outcome(result, null, null);
+            return new Outcome(result, null);
         }
 
         static Outcome failed(StorageException failure) {
-            return new Outcome(Result.FAILED, null, failure);
+            return new Outcome(Result.FAILED, failure);
         }
     }
 
@@ -350,6 +356,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and the caller must retry
      */
     record Changed(List<Outcome> files, List<PublishedFile> removed, boolean hasChanged) {}
+
+    /**
+     * The effect of one switch.
+     *
+     * @param published the files that got their path
+     * @param replaced the previous files at these paths
+     * @param removed the files that lost their path and were not replaced
+     */
+    record Switched(List<FileEntry> published, Map<FilePath, FileEntry> replaced, List<FileEntry> removed) {}
 
     /**
      * The outcome of removing the file of a path.

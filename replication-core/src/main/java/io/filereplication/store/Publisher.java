@@ -15,6 +15,7 @@ import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
+import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -27,8 +28,10 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -51,6 +54,8 @@ final class Publisher {
     /** The last failure to remove the file of a path. */
     private final Map<FilePath, String> undeleted = new ConcurrentHashMap<>();
 
+    private final List<Consumer<Switched>> watchers = new CopyOnWriteArrayList<>();
+
     Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers) {
         this.parts = parts;
         this.disk = parts.disk();
@@ -63,6 +68,11 @@ final class Publisher {
         this.contents = contents;
         this.reuse = reuse;
         this.leftovers = leftovers;
+    }
+
+    /** See {@link LocalFiles#watchSwitches}. */
+    void watch(Consumer<Switched> watcher) {
+        watchers.add(watcher);
     }
 
     /** See {@link LocalFiles#publish}. */
@@ -193,8 +203,7 @@ final class Publisher {
         List<PublishedFile> removed = run(names, taken);
         given.forEach((file, done) -> {
             StorageException failure = done.failure();
-            file.outcome =
-                    failure == null ? new Outcome(Result.PUBLISHED, done.replaced(), null) : Outcome.failed(failure);
+            file.outcome = failure == null ? Outcome.of(Result.PUBLISHED) : Outcome.failed(failure);
         });
         return removed;
     }
@@ -271,6 +280,8 @@ final class Publisher {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;
         }
+        Switched effect = names.effect(removed);
+        watchers.forEach(watcher -> watcher.accept(effect));
         taken.forEach(path -> noteRemoval(path, names.refusal(path)));
         parts.collector().keptOld(names.oldSizes());
         return removed;

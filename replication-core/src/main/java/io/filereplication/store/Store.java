@@ -34,6 +34,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -648,6 +649,11 @@ public final class Store implements LocalFiles {
         var unused = collector.collect(0);
     }
 
+    @Override
+    public void watchSwitches(Consumer<Switched> watcher) {
+        publisher.watch(watcher);
+    }
+
     // Views.
 
     @Override
@@ -689,6 +695,26 @@ public final class Store implements LocalFiles {
             used.forEach(kept::release);
             switching.unlock();
         }
+    }
+
+    @Override
+    public long[] inodes(List<FileEntry> files) {
+        switching.lock();
+        try {
+            return files.stream().mapToLong(this::inodeOf).toArray();
+        } finally {
+            switching.unlock();
+        }
+    }
+
+    private long inodeOf(FileEntry file) {
+        PublishedFile published = journal.get(file.path());
+        if (published != null && journal.has(file)) {
+            return published.stamp().inode();
+        }
+        Kept copy = kept.get(Names.of(file));
+        FileStamp stamp = copy == null ? null : copy.stamp();
+        return stamp == null ? 0 : stamp.inode();
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
@@ -8,6 +9,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
+import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -101,12 +103,6 @@ final class Switch {
         Given(PublishedFile file, String name) {
             this.file = file;
             this.name = name;
-        }
-
-        /** The previous published file at the path, or null. */
-        @Nullable
-        PublishedFile replaced() {
-            return replaced;
         }
 
         /** The reason why the path did not get the file, or null. */
@@ -347,6 +343,22 @@ final class Switch {
                 journal.stays(file.ours.doubted());
             }
         }
+    }
+
+    /** The effect of {@link #run}, which has returned {@code lost}. */
+    Switched effect(List<PublishedFile> lost) {
+        List<FileEntry> published = new ArrayList<>();
+        Map<FilePath, FileEntry> replaced = new HashMap<>();
+        for (Given file : given) {
+            if (file.failure == null) {
+                published.add(file.file.entry());
+                if (file.replaced != null) {
+                    replaced.put(file.file.path(), file.replaced.entry());
+                }
+            }
+        }
+        return new Switched(
+                published, replaced, lost.stream().map(PublishedFile::entry).toList());
     }
 
     /** The reason why the old file at the path could not be removed, or null. */

@@ -7,17 +7,14 @@ import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
-import io.filereplication.disk.MemoryDisk;
 import io.filereplication.log.NodeLog;
-import io.filereplication.testing.WatchedStore;
-import io.filereplication.time.ManualScheduler;
-import java.time.InstantSource;
+import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
-import java.util.Random;
-import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** The queue of events for a slow application is bounded. The application learns how many events it missed. */
@@ -26,28 +23,28 @@ class AnnouncementsTest {
 
     private final List<String> heard = new ArrayList<>();
     private final Queue<Runnable> eventThread = new ArrayDeque<>();
-    private final ManualScheduler scheduler = new ManualScheduler();
+    private final List<String> switches = new ArrayList<>();
+    private Runnable duringFileEvent = () -> {};
     private final Announcements announcements = new Announcements(
-            new PullerHost(
-                    new CompletableFuture<>(),
-                    new FileEvents() {
-                        @Override
-                        public void onPublished(FileEntry entry) {
-                            heard.add(entry.path().value());
-                        }
+            new FileEvents() {
+                @Override
+                public void onPublished(FileEntry entry) {
+                    heard.add(entry.path().value());
+                    duringFileEvent.run();
+                }
 
-                        @Override
-                        public void onMissed(long count) {
-                            heard.add("missed " + count);
-                        }
-                    },
-                    eventThread::add,
-                    scheduler,
-                    InstantSource.system(),
-                    new Random(1)),
-            new WatchedStore(new MemoryDisk(), new FakeManifest(), entry -> true, scheduler, InstantSource.system())
-                    .files(),
-            NodeLog.of(SELF, null, scheduler));
+                @Override
+                public void onSwitched(List<FileEntry> published, List<FileEntry> removed) {
+                    switches.add(published.size() + " files after " + heard.size() + " events");
+                }
+
+                @Override
+                public void onMissed(long count) {
+                    heard.add("missed " + count);
+                }
+            },
+            eventThread::add,
+            NodeLog.of(SELF, null, () -> 0));
 
     @Test
     void anApplicationThatWasTooSlowHearsHowManyEventsItHasMissed() {
@@ -74,8 +71,62 @@ class AnnouncementsTest {
         assertThat(heard).isEmpty();
     }
 
+    @Test
+    void theEventsOfSingleFilesTakeNoSpaceFromSwitches() {
+        for (int i = 0; i < FileEvents.MOST_WAITING; i++) {
+            publish("file" + i);
+        }
+        eventThread.remove().run();
+
+        assertThat(switches).hasSize(FileEvents.MOST_WAITING);
+    }
+
+    @Test
+    void theQueueCountsFilesAndNeverSplitsASwitch() {
+        publish("first");
+        publish(FileEvents.MOST_WAITING + 1);
+        publish(5);
+        eventThread.remove().run();
+
+        assertThat(switches).containsExactly("1 files after 1 events", "65537 files after 65538 events");
+        assertThat(heard).endsWith("missed 5");
+        publish(5);
+        eventThread.remove().run();
+        assertThat(switches).hasSize(3);
+    }
+
+    @Test
+    void aCallbackThatThrowsDoesNotCostTheRestOfItsSwitch() {
+        duringFileEvent = () -> {
+            throw new IllegalStateException("a bug of the application");
+        };
+        publish(2);
+        eventThread.remove().run();
+
+        assertThat(switches).containsExactly("2 files after 2 events");
+    }
+
+    @Test
+    void closingEndsTheEventsOfASwitch() {
+        duringFileEvent = announcements::close;
+        publish(2);
+        eventThread.remove().run();
+
+        assertThat(heard).hasSize(1);
+        assertThat(switches).isEmpty();
+    }
+
     private void publish(String path) {
-        FileEntry entry = FakeManifest.entry(FilePath.of(path), new byte[0], SELF, new Lsn(1, 0));
-        announcements.published(entry, null);
+        announcements.switched(new Switched(List.of(entry(path)), Map.of(), List.of()));
+    }
+
+    private void publish(int files) {
+        List<FileEntry> entries =
+                IntStream.range(0, files).mapToObj(i -> entry("many/" + i)).toList();
+        announcements.switched(new Switched(entries, Map.of(), List.of()));
+    }
+
+    private static FileEntry entry(String path) {
+        return FakeManifest.entry(FilePath.of(path), new byte[0], SELF, new Lsn(1, 0));
     }
 }

@@ -41,6 +41,8 @@ final class OneNode implements AutoCloseable {
 
     private final CompletableFuture<Void> opened = new CompletableFuture<>();
     final List<String> heard = new ArrayList<>();
+    /** One line for each switch, such as {@code +[new] -[old]}. */
+    final List<String> switches = new ArrayList<>();
     /** Removed paths that were reported to the application. */
     final List<FilePath> removed = new ArrayList<>();
     /** If set, each request for the members throws this exception. */
@@ -164,6 +166,15 @@ final class OneNode implements AutoCloseable {
     }
 
     private final class Ears implements FileEvents {
+        @Override
+        public void onSwitched(List<FileEntry> published, List<FileEntry> gone) {
+            switches.add("+" + paths(published) + " -" + paths(gone));
+        }
+
+        private static List<FilePath> paths(List<FileEntry> entries) {
+            return entries.stream().map(FileEntry::path).sorted().toList();
+        }
+
         @Override
         public void onPublished(FileEntry entry) {
             heard.add("published " + entry.version());

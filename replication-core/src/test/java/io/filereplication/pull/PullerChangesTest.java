@@ -61,6 +61,7 @@ class PullerChangesTest {
         node.heard.clear();
         arrives(INDEX);
         merged.forEach(node::assertHere);
+        assertThat(node.switches).containsExactly("+[1] -[]", "+[2] -[]", "+[index, merged] -[1, 2]");
         assertThat(node.heard)
                 .containsExactly(
                         "removed " + one.version(),
@@ -280,6 +281,7 @@ class PullerChangesTest {
             back.assertNotHere(two.path());
             assertThat(back.puller.fullyCaughtUp()).isTrue();
             assertThat(back.puller.showsWholeChanges()).isTrue();
+            assertThat(back.switches).containsExactly("+[index, merged] -[1, 2]");
         }
     }
 
@@ -334,6 +336,32 @@ class PullerChangesTest {
         node.assertHere(merged);
         node.assertHere(index);
         node.assertNotHere(one.path());
+        assertThat(node.switches).containsExactly("+[1] -[]", "+[index, merged] -[1]");
+    }
+
+    @Test
+    void deletesAloneAreOneEvent() {
+        change("rows", List.of(MERGED, INDEX, LATEST));
+        node.switches.clear();
+
+        change("", List.of(), MERGED, INDEX);
+        change("", List.of(), LATEST);
+
+        assertThat(node.switches).containsExactly("+[] -[index, merged]", "+[] -[latest]");
+    }
+
+    @Test
+    void anEventHasNeitherUnwantedNorHiddenFiles() {
+        FilePath hidden = FilePath.of(FilePath.HIDDEN_PREFIX + "part");
+        try (OneNode picky =
+                new OneNode(settings -> settings.filter((path, attributes) -> !path.equals(INDEX))).started()) {
+            change(picky, "rows", List.of(MERGED, INDEX, LATEST, hidden));
+            picky.run();
+            change(picky, "", List.of(), INDEX, hidden);
+            picky.run();
+
+            assertThat(picky.switches).containsExactly("+[latest, merged] -[]");
+        }
     }
 
     @Test

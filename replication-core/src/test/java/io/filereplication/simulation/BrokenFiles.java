@@ -102,8 +102,7 @@ final class BrokenFiles {
             public Changed publish(List<FileEntry> kept) {
                 Changed changed = super.publish(kept);
                 List<Outcome> silent = changed.files().stream()
-                        .map(done ->
-                                done.result() == Result.PUBLISHED ? new Outcome(Result.ALREADY_HERE, null, null) : done)
+                        .map(done -> done.result() == Result.PUBLISHED ? new Outcome(Result.ALREADY_HERE, null) : done)
                         .toList();
                 return new Changed(silent, changed.removed(), changed.hasChanged());
             }

@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Local files that do what others do: the ground of those that do one thing otherwise. */
@@ -223,5 +224,15 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public void close() {
         files.close();
+    }
+
+    @Override
+    public void watchSwitches(Consumer<Switched> watcher) {
+        files.watchSwitches(watcher);
+    }
+
+    @Override
+    public long[] inodes(List<FileEntry> entries) {
+        return files.inodes(entries);
     }
 }

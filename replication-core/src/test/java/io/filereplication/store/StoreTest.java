@@ -562,7 +562,12 @@ final class StoreTest {
             try (PartialFile file = store.receive(second)) {
                 assertThat(file.digests()).isEqualTo(digests(TWO));
             }
-            assertThat(publish(store, second, TWO).replaced()).isNotNull();
+            List<LocalFiles.Switched> switches = new ArrayList<>();
+            store.watchSwitches(switches::add);
+            publish(store, second, TWO);
+            assertThat(switches)
+                    .singleElement()
+                    .satisfies(effect -> assertThat(effect.replaced()).containsOnlyKeys(second.path()));
             assertThat(put.sha256()).isEqualTo(second.sha256());
         }
         assertThat(disk.bytes("d/a")).isEqualTo(TWO);

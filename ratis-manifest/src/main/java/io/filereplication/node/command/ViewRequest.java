@@ -4,6 +4,7 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.PendingView;
+import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -35,15 +36,23 @@ final class ViewRequest {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
         try (PendingView pending = begin(node, request.getPrefix())) {
-            View view = await(pending, Path.of(request.getDirectory()), deadline, conversation);
-            if (view == null) {
+            Path directory = Path.of(request.getDirectory());
+            long unless = request.getUnlessFingerprint();
+            Made<View> made = await(() -> pending.poll(directory, unless), deadline, conversation);
+            if (made == null) {
                 throw new CommandFailure(
                         ExitCode.TIMED_OUT,
                         pending.obstacle() + ", so no view was made: see 'status', or give a longer --wait");
             }
+            if (made.fingerprint() == unless) {
+                return Conversation.done(ExitCode.OK, Map.of("switch", last));
+            }
+            View view = made.view();
             return Conversation.done(
                     ExitCode.OK,
                     Map.of(
+                            "fingerprint",
+                            made.fingerprint(),
                             "switch",
                             last,
                             "files",
@@ -64,11 +73,21 @@ final class ViewRequest {
     static @Nullable View await(
             PendingView pending, @Nullable Path directory, Deadline deadline, Conversation conversation)
             throws StorageException, DisconnectedException, InterruptedException {
-        View view = pending.poll(directory);
+        return await(() -> pending.poll(directory), deadline, conversation);
+    }
+
+    private interface Poll<T> {
+        @Nullable
+        T poll() throws StorageException;
+    }
+
+    private static <T> @Nullable T await(Poll<T> pending, Deadline deadline, Conversation conversation)
+            throws StorageException, DisconnectedException, InterruptedException {
+        T view = pending.poll();
         while (view == null && !deadline.isOver()) {
             conversation.progress("waiting until the node has all files", 0, 0, false);
             conversation.pause(POLL);
-            view = pending.poll(directory);
+            view = pending.poll();
         }
         return view;
     }

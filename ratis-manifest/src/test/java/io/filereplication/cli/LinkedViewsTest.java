@@ -3,11 +3,13 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.client.ViewLoop;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.BeforeEach;
@@ -15,16 +17,18 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Views are named and deleted by the time for which a directory was followed. The wall clock has no influence. */
-class FollowedViewsTest {
+class LinkedViewsTest {
     @TempDir
     Path directory;
 
     private Duration time = Duration.ofDays(3);
-    private FollowedViews views;
+    private LinkedViews views;
+    private ViewLoop<String> loop;
 
     @BeforeEach
     void start() throws IOException {
-        views = new FollowedViews(directory, () -> time.toNanos(), Assertions::fail);
+        views = new LinkedViews(directory, () -> time.toNanos());
+        loop = new ViewLoop<>(views, Assertions::fail);
     }
 
     private void pass(Duration duration) {
@@ -33,14 +37,15 @@ class FollowedViewsTest {
 
     /** Makes a view after a change. */
     private Path make() throws IOException {
-        Path view = Files.createDirectory(views.next());
-        Files.writeString(view.resolve("file"), "rows");
-        views.makeCurrent(view);
-        return view;
+        ViewLoop.Made<String> made = loop.pass((view, unless) -> {
+            Files.writeString(Files.createDirectory(view).resolve("file"), "rows");
+            return new ViewLoop.Made<>(view, "one file", 0);
+        });
+        return Objects.requireNonNull(made).directory();
     }
 
     private List<Path> present() throws IOException {
-        views.deleteOld();
+        loop.pass((view, unless) -> null);
         try (Stream<Path> all = Files.list(directory)) {
             return all.filter(each -> each.getFileName().toString().startsWith("view-"))
                     .toList();
@@ -105,7 +110,7 @@ class FollowedViewsTest {
             make();
             for (int minute = 0; minute < 10; minute++) {
                 pass(Duration.ofMinutes(1));
-                views.deleteOld();
+                loop.pass((view, unless) -> null);
             }
         }
         assertThat(present()).hasSizeBetween(6, 8);

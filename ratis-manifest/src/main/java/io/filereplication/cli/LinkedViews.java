@@ -1,27 +1,20 @@
 package io.filereplication.cli;
 
-import io.filereplication.log.Reasons;
+import io.filereplication.client.ViewLoop;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
-import java.util.HashSet;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 
 /**
- * The views that {@code view --follow} makes in one directory. Not thread-safe.
+ * The views that {@code view --follow} makes in one directory, for readers that hold no lease. Not thread-safe.
  *
  * <pre>
  *   current -> view-7310000   the newest view
@@ -34,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * old view could then be deleted at once. Earlier builds named their views after the wall clock. The count then goes on from the
  * highest of these numbers.
  */
-final class FollowedViews {
+final class LinkedViews implements ViewLoop.Directory {
     static final String CURRENT = "current";
     /** An old view stays this long for readers that still use it. */
     static final Duration RETENTION = Duration.ofHours(1);
@@ -52,14 +45,10 @@ final class FollowedViews {
     /** Views that were replaced before this time count as replaced at this time, because their numbers come from the wall clock. */
     private final long firstMillis;
 
-    private final Consumer<String> warnings;
-    private final Set<Path> undeletable = new HashSet<>();
-
     private long savedMillis = -SAVE_MILLIS;
 
     /** Creates the directory if it does not exist. */
-    FollowedViews(Path directory, Ticker clock, Consumer<String> warnings) throws IOException {
-        this.warnings = warnings;
+    LinkedViews(Path directory, Ticker clock) throws IOException {
         this.directory = Files.createDirectories(directory);
         this.clock = clock;
         this.begunNanos = clock.nanoTime();
@@ -90,8 +79,8 @@ final class FollowedViews {
         return begunMillis + TimeUnit.NANOSECONDS.toMillis(clock.nanoTime() - begunNanos);
     }
 
-    /** Returns the free name for the next view. */
-    Path next() throws IOException {
+    @Override
+    public Path next() throws IOException {
         long highest = numbers().stream().reduce(0L, Math::max);
         return directory.resolve(VIEW + Math.max(now(), highest + 1));
     }
@@ -101,26 +90,19 @@ final class FollowedViews {
         return directory.resolve(CURRENT);
     }
 
-    /**
-     * Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. If that fails, for
-     * example on a full disk, deletes the view.
-     */
-    void makeCurrent(Path view) throws IOException {
+    /** Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. */
+    @Override
+    public void makeCurrent(Path view) throws IOException {
         Path link = directory.resolve("." + CURRENT);
-        try {
-            Files.deleteIfExists(link);
-            Files.createSymbolicLink(link, view.getFileName());
-            Files.move(link, current(), StandardCopyOption.ATOMIC_MOVE);
-        } catch (IOException e) {
-            delete(view);
-            throw e;
-        }
+        Files.deleteIfExists(link);
+        Files.createSymbolicLink(link, view.getFileName());
+        Files.move(link, current(), StandardCopyOption.ATOMIC_MOVE);
     }
 
-    /**
-     * Deletes the views that were replaced more than an hour ago, but never the one to which {@code current} points.
-     */
-    void deleteOld() throws IOException {
+    /** Returns the views that were replaced more than an hour ago, but never the one to which {@code current} points. */
+    @Override
+    public List<Path> expired() throws IOException {
+        List<Path> expired = new ArrayList<>();
         Path current = Files.isSymbolicLink(current()) ? Files.readSymbolicLink(current()) : current();
         long now = now();
         List<Long> made = numbers();
@@ -129,41 +111,13 @@ final class FollowedViews {
             // A view was current until the next one was made.
             long replaced = Math.max(made.get(i + 1), firstMillis);
             if (now - replaced > RETENTION.toMillis() && !view.getFileName().equals(current.getFileName())) {
-                delete(view);
+                expired.add(view);
             }
         }
         if (now - savedMillis >= SAVE_MILLIS) {
             save(now);
         }
-    }
-
-    /** Deletes as much as possible, without a list in memory. The rest is reported once, and does not stop newer views. */
-    private void delete(Path view) throws IOException {
-        Files.walkFileTree(view, new SimpleFileVisitor<>() {
-            @Override
-            public FileVisitResult visitFile(Path file, BasicFileAttributes seen) {
-                return postVisitDirectory(file, null);
-            }
-
-            @Override
-            public FileVisitResult postVisitDirectory(Path path, @Nullable IOException unread) {
-                try {
-                    Files.deleteIfExists(path);
-                    return FileVisitResult.CONTINUE;
-                } catch (IOException e) {
-                    return visitFileFailed(path, e);
-                }
-            }
-
-            @Override
-            public FileVisitResult visitFileFailed(Path path, IOException failure) {
-                if (!(failure instanceof NoSuchFileException) && undeletable.add(view)) {
-                    warnings.accept("The old view " + view + " cannot be deleted (" + Reasons.of(failure)
-                            + "): delete it yourself");
-                }
-                return FileVisitResult.CONTINUE;
-            }
-        });
+        return expired;
     }
 
     private void save(long now) {

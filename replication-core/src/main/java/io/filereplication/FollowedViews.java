@@ -1,0 +1,65 @@
+package io.filereplication;
+
+import java.nio.file.Path;
+import java.time.Duration;
+
+/**
+ * The newest {@linkplain FileReplication#view view} of a prefix, for readers in this process. See {@link FileReplication#follow}.
+ *
+ * <pre>{@code
+ * try (FollowedViews.Lease lease = sales.acquire(Duration.ofSeconds(30))) {
+ *     query(lease.directory().resolve("sales"));
+ * }
+ * }</pre>
+ *
+ * <p>A new view is made in the background when the files with the prefix have changed and are on this node. It may combine many changes.
+ * A view is deleted when a newer one exists and all its leases are closed. While leases keep {@value #MAX_VIEWS} views, no new one is made.
+ *
+ * <p>The last view keeps serving while the node is behind, has no leader or is closed, and while the disk rejects new views. A failure
+ * is logged and retried.
+ *
+ * <p>Thread-safe.
+ */
+public interface FollowedViews extends AutoCloseable {
+    /** The maximum number of views on the disk. Each may use the space of files that were deleted since. */
+    int MAX_VIEWS = 64;
+
+    /**
+     * Returns a lease of the newest view. Waits only while there is no view yet; otherwise it does no I/O. The view may still lack a change
+     * that has just been committed: {@link FileReplication.View#logIndex} tells.
+     *
+     * @throws StorageException if there is no view yet. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
+     *     names the obstacle. A failure of the disk and a closed node are reported at once
+     * @throws IllegalStateException after {@link #close}
+     */
+    Lease acquire(Duration timeout) throws StorageException, InterruptedException;
+
+    /**
+     * Adds a callback that runs after each new view, and once for the view that exists already. It can {@link #acquire} that view or a newer
+     * one, for example to reopen a searcher.
+     *
+     * <p>The callback runs on a thread of the node, one call at a time. It may block and may call every method: views are made meanwhile,
+     * and one more call follows for all of them. An exception is logged.
+     */
+    void onNewView(Runnable callback);
+
+    /**
+     * Stops following, and deletes the views. A view with an open lease stays until that lease is closed. No callback begins afterwards,
+     * and a running one is not awaited. Idempotent.
+     */
+    @Override
+    void close();
+
+    /** Keeps one view on the disk. Several threads may share a lease. */
+    interface Lease extends AutoCloseable {
+        /** The view's directory. Each file has its complete path below it, with the prefix. Never write there. */
+        Path directory();
+
+        /** The log index and the entries of the files. */
+        FileReplication.View view();
+
+        /** Releases the view. Idempotent. */
+        @Override
+        void close();
+    }
+}
