@@ -186,6 +186,8 @@ public final class Commands implements AutoCloseable {
         if (jar.equals(built)) {
             command.addAll(javaOptions);
         }
+        // As in bin/fr. Java 24 and newer write a warning to the standard error otherwise.
+        command.add("-Dsun.misc.unsafe.memory.access=allow");
         command.addAll(List.of("-jar", jar.toString()));
         command.addAll(arguments);
         return command;
