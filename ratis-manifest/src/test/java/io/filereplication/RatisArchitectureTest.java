@@ -14,6 +14,8 @@ import com.tngtech.archunit.library.dependencies.SliceIdentifier;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Executor;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -120,6 +122,20 @@ class RatisArchitectureTest {
                         "opens a private member",
                         call -> Set.of("setAccessible", "trySetAccessible", "privateLookupIn")
                                 .contains(call.getName())))
+                .check(CLASSES);
+    }
+
+    /** The application may keep that pool busy. On Java 25 with two processors, one task is enough. */
+    @Test
+    void nothingWaitsForTheCommonPool() {
+        noClasses()
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "a method of a future uses its default executor",
+                        call -> call.getTargetOwner().isAssignableTo(CompletionStage.class)
+                                && call.getName().matches(".*Async|delayedExecutor")
+                                && call.getTarget().getRawParameterTypes().stream()
+                                        .noneMatch(type -> type.isEquivalentTo(Executor.class))))
                 .check(CLASSES);
     }
 

@@ -23,6 +23,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -161,7 +162,12 @@ final class SetupCheck {
             return;
         }
         // The server has the group only after the registry has returned.
-        CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS).execute(() -> {
+        Executor ownThread = check -> {
+            Thread checker = new Thread(check, server.getId() + "-" + group + "-check");
+            checker.setDaemon(true);
+            checker.start();
+        };
+        CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS, ownThread).execute(() -> {
             Findings findings = new Findings();
             checkGroup(server, group, new Registered(own, returned), findings);
             findings.log();

@@ -411,13 +411,16 @@ public final class OnDemandGroup {
                 cause.toString(),
                 cause);
         // On another thread, because the group waits for this one while it closes.
-        var unused = CompletableFuture.runAsync(() -> {
+        Runnable close = () -> {
             try {
                 server.getDivision(group).close();
             } catch (IOException e) {
                 LOG.debug("Group {} was just removed", group, e);
             }
-        });
+        };
+        Thread closer = new Thread(close, server.getId() + "-" + group + "-stop");
+        closer.setDaemon(true);
+        closer.start();
     }
 
     /** Begins again as after a restart. The store keeps the files, and the gate lets the leader wait meanwhile. */

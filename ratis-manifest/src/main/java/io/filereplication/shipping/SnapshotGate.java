@@ -75,7 +75,7 @@ public final class SnapshotGate implements ServerInterceptor {
                 }
                 Runnable send = () -> send(reply);
                 if (pauses) {
-                    CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS)
+                    CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS, Runnable::run)
                             .execute(send);
                 } else {
                     send.run();
