@@ -20,7 +20,7 @@ public final class NodeMetrics implements AutoCloseable {
     private final Map<RaftGroupMemberId, Source> withFiles = new ConcurrentHashMap<>();
     private final Map<RaftGroupMemberId, Source> withoutFiles = new ConcurrentHashMap<>();
     /** By the registry that they write to. Guarded by this object. */
-    private final Map<Object, Export> exports = new IdentityHashMap<>();
+    private final IdentityHashMap<Object, Export> exports = new IdentityHashMap<>();
 
     private boolean closed;
 
