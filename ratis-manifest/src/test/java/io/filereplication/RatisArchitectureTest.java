@@ -14,7 +14,6 @@ import com.tngtech.archunit.library.dependencies.SliceIdentifier;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
-import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -132,7 +131,9 @@ class RatisArchitectureTest {
                 .should()
                 .callMethodWhere(DescribedPredicate.describe(
                         "a method of a future uses its default executor",
-                        call -> call.getTargetOwner().isAssignableTo(CompletionStage.class)
+                        call -> call.getTargetOwner()
+                                        .getName()
+                                        .matches("java.util.concurrent.(CompletableFuture|CompletionStage)")
                                 && call.getName().matches(".*Async|delayedExecutor")
                                 && call.getTarget().getRawParameterTypes().stream()
                                         .noneMatch(type -> type.isEquivalentTo(Executor.class))))
