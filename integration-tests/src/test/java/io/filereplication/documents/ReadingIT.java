@@ -1,9 +1,24 @@
 package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.client.InMemoryFileReplication;
+import io.filereplication.cluster.FreePorts;
 import io.filereplication.commands.Commands;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Method;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -11,14 +26,22 @@ import java.sql.DriverManager;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the commands and the query of docs/reading.md. */
+/** Runs the commands, the query and the reader of docs/reading.md. */
 class ReadingIT {
     private static final String VIEWS = "/data/views";
+    private static final int COMPACTIONS = 30;
+    private static final Duration TIMEOUT = Duration.ofSeconds(120);
 
     @TempDir
     Path home;
@@ -99,6 +122,131 @@ class ReadingIT {
                             sql.replace(VIEWS + "/monday", current.toRealPath().toString())))
                     .isEqualTo("north 5, south 2");
             assertThat(home.resolve("views/monday/sales")).isDirectoryContaining("glob:**/1.parquet");
+        }
+    }
+
+    /** The document's class {@code SalesReader}. */
+    private final class SalesReader implements AutoCloseable {
+        private final URLClassLoader loader;
+        private final AutoCloseable reader;
+        private final Method total;
+
+        SalesReader(FileReplication files) throws Exception {
+            Path classes = Files.createDirectory(home.resolve("classes"));
+            assertThat(Snippets.complaints(Documents.blocks(document, "java").get(0), classes))
+                    .isEmpty();
+            loader = new URLClassLoader(new URL[] {classes.toUri().toURL()}, ReadingIT.class.getClassLoader());
+            Class<?> type = loader.loadClass("SalesReader");
+            Constructor<?> constructor = type.getDeclaredConstructor(FileReplication.class, Path.class);
+            constructor.setAccessible(true);
+            total = type.getDeclaredMethod("total", Connection.class);
+            total.setAccessible(true);
+            reader = (AutoCloseable) constructor.newInstance(files, home.resolve("views"));
+        }
+
+        long total(Connection duckdb) throws ReflectiveOperationException {
+            return (Long) total.invoke(reader, duckdb);
+        }
+
+        @Override
+        public void close() throws IOException {
+            try (loader) {
+                reader.close();
+            } catch (Exception e) {
+                throw new IOException(e);
+            }
+        }
+    }
+
+    /** Replaces all files by one for each amount, under new names. */
+    private void compact(FileReplication files, Connection duckdb, int round, int... amounts) throws Exception {
+        try (FileChange change = files.change()) {
+            for (FileEntry old : files.list("sales/", null, 100)) {
+                change.delete(old.path());
+            }
+            for (int i = 0; i < amounts.length; i++) {
+                Path source = Path.of(parquet(duckdb, "next.parquet", "('north', " + amounts[i] + ")"));
+                change.put(FilePath.of("sales/" + round + "-" + i + ".parquet"), source, Attributes.NONE);
+            }
+            change.commit();
+        }
+    }
+
+    /** Each change adds 100 to the total, so a query that sees a part of one has another remainder. */
+    private void readDuringCompactions(FileReplication writer, SalesReader reader, Connection duckdb) throws Exception {
+        assertThat(reader.total(duckdb)).isZero();
+        FutureTask<Boolean> compactions = new FutureTask<>(() -> {
+            try (Connection own = DriverManager.getConnection("jdbc:duckdb:")) {
+                for (int round = 1; round <= COMPACTIONS; round++) {
+                    compact(writer, own, round, 100 * round - 10, 3, 7);
+                }
+                return true;
+            }
+        });
+        new Thread(compactions, "compactions").start();
+        List<Long> totals = new ArrayList<>();
+        try {
+            await().atMost(TIMEOUT)
+                    .pollInterval(Duration.ofMillis(1))
+                    .until(() -> totals.add(reader.total(duckdb)) && totals.contains(100L * COMPACTIONS));
+        } finally {
+            compactions.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        }
+        assertThat(totals).isSorted().allMatch(total -> total % 100 == 0);
+    }
+
+    private FileReplicationNode node(RaftPeer self, RaftGroup group) throws Exception {
+        return FileReplicationNode.newBuilder()
+                .setPeer(self)
+                .setGroup(group)
+                .setStorageRoot(home.resolve(self.getId() + "/files"))
+                .setRaftDirectory(home.resolve(self.getId() + "/raft"))
+                .setSecrets(ClusterSecrets.of(
+                        "k", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)))
+                .build();
+    }
+
+    private static RaftPeer peer(String id) {
+        return RaftPeer.newBuilder()
+                .setId(id)
+                .setAddress("127.0.0.1:" + FreePorts.next())
+                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
+                .build();
+    }
+
+    @Test
+    @SuppressWarnings("try") // the nodes are closed early on purpose
+    void theReaderNeverFailsWhileAnotherNodeCompactsNorAfterBothHaveStopped() throws Exception {
+        RaftPeer one = peer("n1");
+        RaftPeer two = peer("n2");
+        RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), one, two);
+        try (FileReplicationNode writing = node(one, group);
+                FileReplicationNode reading = node(two, group);
+                Connection duckdb = DriverManager.getConnection("jdbc:duckdb:")) {
+            reading.start();
+            // Before there is a leader.
+            try (SalesReader reader = new SalesReader(reading.files())) {
+                writing.start();
+                readDuringCompactions(writing.files(), reader, duckdb);
+
+                writing.close();
+                assertThat(reader.total(duckdb)).isEqualTo(100L * COMPACTIONS);
+                reading.close();
+                assertThat(reader.total(duckdb)).isEqualTo(100L * COMPACTIONS);
+            }
+        }
+        assertThat(home.resolve("views")).isEmptyDirectory();
+    }
+
+    @Test
+    void theReaderNeedsNoNodeInAUnitTest() throws Exception {
+        FileReplication fake = new InMemoryFileReplication();
+        try (SalesReader reader = new SalesReader(fake);
+                Connection duckdb = DriverManager.getConnection("jdbc:duckdb:")) {
+            compact(fake, duckdb, 1, 3, 4);
+            assertThat(reader.total(duckdb)).isEqualTo(7);
+            compact(fake, duckdb, 2, 9);
+            assertThat(reader.total(duckdb)).isEqualTo(9);
         }
     }
 }

@@ -7,7 +7,11 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -401,5 +405,32 @@ class TreeCommandsTest {
                 }
             }
         }
+    }
+
+    private Map<String, Long> followed(String name, Map<String, Long> last) throws Exception {
+        ViewProto.Builder view = ViewProto.newBuilder()
+                .setPrefix("followed/")
+                .setDirectory(work.resolve(name).toString())
+                .setWaitMillis(TIMEOUT.toMillis())
+                .setUnless(last.getOrDefault("switch", 0L))
+                .setUnlessFingerprint(last.getOrDefault("fingerprint", 0L));
+        try (ControlClient client = ControlClient.connect(home.resolve(ControlSocket.DEFAULT_NAME))) {
+            return client.run(RequestProto.newBuilder().setView(view).build(), reply -> {})
+                    .getTotalsMap();
+        }
+    }
+
+    @Test
+    void aFollowedPrefixGetsNoViewForOtherFiles() throws Exception {
+        String source = Files.writeString(work.resolve("source"), "x").toString();
+        ask("put", source, "followed/a").succeeds();
+        Map<String, Long> first = followed("first", Map.of());
+
+        ask("put", source, "unfollowed/a").succeeds();
+        assertThat(followed("second", first)).containsOnlyKeys("switch");
+        assertThat(work.resolve("second")).doesNotExist();
+
+        ask("put", source, "followed/b").succeeds();
+        assertThat(followed("third", first)).containsEntry("files", 2L);
     }
 }
