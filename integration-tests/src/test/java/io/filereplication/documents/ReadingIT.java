@@ -41,7 +41,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ReadingIT {
     private static final String VIEWS = "/data/views";
     private static final int COMPACTIONS = 30;
-    private static final Duration TIMEOUT = Duration.ofSeconds(120);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
     @TempDir
     Path home;

@@ -38,6 +38,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -968,7 +969,8 @@ abstract class FileReplicationContract {
         files().delete(put("millis/a", "text").path());
         soon().until(() -> !files().deleted("millis/").isEmpty());
 
-        assertThat(files().deleted("millis/").get(0).at().getNano() % 1_000_000).isZero();
+        Instant at = files().deleted("millis/").get(0).at();
+        assertThat(at).isEqualTo(at.truncatedTo(ChronoUnit.MILLIS));
     }
 
     @Test

@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -99,12 +100,9 @@ final class BrokenFiles {
     static Variant publishesSilently() {
         return files((files, node) -> new ForwardingFiles(files) {
             @Override
-            public Changed publish(List<FileEntry> kept) {
-                Changed changed = super.publish(kept);
-                List<Outcome> silent = changed.files().stream()
-                        .map(done -> done.result() == Result.PUBLISHED ? new Outcome(Result.ALREADY_HERE, null) : done)
-                        .toList();
-                return new Changed(silent, changed.removed(), changed.hasChanged());
+            public void watchSwitches(Consumer<Switched> watcher) {
+                super.watchSwitches(
+                        effect -> watcher.accept(new Switched(List.of(), effect.replaced(), effect.removed())));
             }
         });
     }
