@@ -58,6 +58,29 @@ class ReadmeTest {
                 .isEmpty();
     }
 
+    /** {@link ExistingProgramIT} runs these lines. */
+    @Test
+    void theReadmeHasTheFirstSnippetOfEmbedding() throws Exception {
+        assertThat(Documents.blocks(Documents.root().resolve("README.md"), "java")
+                        .get(0)
+                        .text())
+                .isEqualTo(ExistingProgram.snippet(0).text());
+    }
+
+    @Test
+    void theFiguresOfTheReadmeAreThoseOfPerformance() throws Exception {
+        String table =
+                Documents.read("README.md").split("\\| measured on ", -1)[1].split("\n\n", -1)[0];
+        List<String> figures = Pattern.compile("\\| (\\d[\\d.,]*(?: MB)?) ")
+                .matcher(table)
+                .results()
+                .map(figure -> "| " + figure.group(1) + " |")
+                .toList();
+
+        assertThat(figures).hasSize(6);
+        assertThat(Documents.read("docs/performance.md")).contains(figures);
+    }
+
     /** The snippets in the documents also import only these packages. */
     @Test
     void applicationsNeedOnlyTheDocumentedPackages() throws Exception {

@@ -1,10 +1,18 @@
 package io.filereplication.documents;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.lang.reflect.Field;
 import java.net.URI;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.Callable;
 import javax.tools.Diagnostic;
 import javax.tools.DiagnosticCollector;
 import javax.tools.JavaCompiler;
@@ -56,6 +64,7 @@ final class Snippets {
             RaftGroup group;
             RaftProperties properties;
             Parameters parameters;
+            StateMachine stateMachine;
             StateMachine.Registry applicationsOwn;
             FileReplicationNode node;
             FileReplication files;
@@ -99,6 +108,32 @@ final class Snippets {
             }
         }
         return complaints;
+    }
+
+    /**
+     * Runs a snippet.
+     *
+     * @param given values of the variables in {@link #GIVEN}
+     * @param results names of the variables whose values at the end are returned
+     */
+    static List<?> run(Documents.Block block, Map<String, Object> given, List<String> results, Path output)
+            throws Exception {
+        String text = IMPORTS + "public class Snippet implements java.util.concurrent.Callable<List<?>> {\n" + GIVEN
+                + "public List<?> call() throws Exception {\n" + block.text()
+                + "return List.of(" + String.join(", ", results) + ");\n}\n}\n";
+        Documents.Block file = new Documents.Block(block.document(), block.heading(), block.line(), text);
+        assertThat(complaints(file, Files.createDirectories(output))).isEmpty();
+        try (URLClassLoader loader =
+                new URLClassLoader(new URL[] {output.toUri().toURL()}, Snippets.class.getClassLoader())) {
+            Callable<?> snippet =
+                    (Callable<?>) loader.loadClass("Snippet").getConstructor().newInstance();
+            for (Map.Entry<String, Object> variable : given.entrySet()) {
+                Field field = snippet.getClass().getDeclaredField(variable.getKey());
+                field.setAccessible(true);
+                field.set(snippet, variable.getValue());
+            }
+            return (List<?>) snippet.call();
+        }
     }
 
     private static final class Source extends SimpleJavaFileObject {

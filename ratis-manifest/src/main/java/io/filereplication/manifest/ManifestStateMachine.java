@@ -8,11 +8,14 @@ import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -51,7 +54,7 @@ import org.slf4j.LoggerFactory;
  * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after every restart. A
  * rejected change is an outcome in the manifest, and its reply succeeds. If this build does not understand an entry, the manifest stops
  * before it. That entry and all later ones fail for their proposers, and no later snapshot is taken. The server keeps serving files until
- * it is upgraded.
+ * it is upgraded. The manifest also stops before an entry of another state machine, and does not open that machine's directory.
  *
  * <p><b>This class relies on the behaviour of Ratis 3.3.0:</b>
  *
@@ -73,10 +76,18 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
 
+    private static final String FOREIGN =
+            " is from another state machine, which the other members run in this group. " + RaftDirectory.TWO_WAYS;
+    private static final String ONLY_FILES =
+            ". This group has only files, because the plugin was given its id. " + RaftDirectory.TWO_WAYS;
+
     private final Manifest manifest;
     private final StateMachineObserver observer;
     private final BackgroundSnapshot snapshots;
     private final SnapshotFiles files;
+    /** The directories that have passed {@link #requireOwn}. */
+    private final Set<Path> checked = ConcurrentHashMap.newKeySet();
+
     private final AtomicLong installedIndex = new AtomicLong(-1);
     /** Ratis calls {@link #takeSnapshot} when this many entries were applied since {@link #reportedIndex}. */
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
@@ -143,8 +154,28 @@ public final class ManifestStateMachine extends BaseStateMachine {
         return snapshots.failures();
     }
 
+    /**
+     * Checks that no other state machine has written this Raft directory of the group. Not for programs: the plugin calls it before it
+     * opens anything.
+     *
+     * @throws IllegalArgumentException with the evidence and the ways out
+     */
+    public void requireOwn(Path directory, RaftProperties properties) throws IOException {
+        Path absolute = directory.toAbsolutePath().normalize();
+        if (!Files.isDirectory(absolute) || checked.contains(absolute)) {
+            return;
+        }
+        Optional<String> obstacle = RaftDirectory.examine(absolute, properties).obstacle();
+        if (obstacle.isPresent()) {
+            throw new IllegalArgumentException(obstacle.get());
+        }
+        checked.add(absolute);
+    }
+
     @Override
     public void initialize(RaftServer server, RaftGroupId groupId, RaftStorage storage) throws IOException {
+        // The server may have another storage directory than the plugin was told.
+        requireOwn(storage.getStorageDir().getRoot().toPath(), server.getProperties());
         super.initialize(server, groupId, storage);
         manifest.belongsTo(RaftIds.nodeId(server.getId()));
         if (!groupId.getUuid().equals(manifest.group().value())) {
@@ -239,6 +270,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
             stopBefore(new StoppedBefore(snapshot.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
             return false;
         } catch (CorruptSnapshotException e) {
+            if (RaftDirectory.Beginning.of(snapshot.getFile().getPath()) == RaftDirectory.Beginning.OTHER) {
+                throw new IOException(
+                        "The leader's snapshot " + snapshot.getFile().getPath() + FOREIGN, e);
+            }
             throw new IOException(
                     "The installed snapshot " + snapshot.getFile().getPath() + " is damaged. Stop this node, remove "
                             + files.directory() + " and start it again: the leader sends another",
@@ -261,11 +296,13 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 .setClientRequest(request)
                 .build();
         StoppedBefore reason = manifest.stopped();
-        String rejection = manifest.refusal(request.getMessage().getContent());
+        ByteString proposal = request.getMessage().getContent();
+        String rejection = manifest.refusal(proposal);
         if (reason != null) {
             transaction.setException(stoppedException(reason));
         } else if (rejection != null) {
-            transaction.setException(new InvalidProposalException("The proposal was refused: " + rejection));
+            transaction.setException(new InvalidProposalException(
+                    "The proposal was refused: " + rejection + (LogEntries.isEntry(proposal) ? "" : ONLY_FILES)));
         }
         return transaction;
     }
@@ -274,8 +311,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
     public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
         LogEntryProto entry = transaction.getLogEntry();
         boolean wasStopped = manifest.stopped() != null;
-        ApplyOutcome outcome =
-                manifest.apply(entry.getIndex(), entry.getStateMachineLogEntry().getLogData());
+        ByteString bytes = entry.getStateMachineLogEntry().getLogData();
+        if (!wasStopped && !LogEntries.isEntry(bytes)) {
+            manifest.stopBefore(new StoppedBefore(entry.getIndex(), LogEntries.FORMAT + 1, "the entry" + FOREIGN));
+        }
+        ApplyOutcome outcome = manifest.apply(entry.getIndex(), bytes);
         if (outcome instanceof ApplyOutcome.Applied applied) {
             applied(entry.getTerm(), entry.getIndex());
             return CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
@@ -383,9 +423,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /** Always fails: read a node's own manifest instead. {@code FileReplication.awaitCurrent} makes such reads linearizable. */
     @Override
     public CompletableFuture<Message> query(Message request) {
-        return CompletableFuture.failedFuture(
-                new StateMachineException(
-                        "A manifest does not answer linearizable queries: call awaitCurrent() on a node, then read its manifest"));
+        return CompletableFuture.failedFuture(new StateMachineException(
+                "A manifest does not answer linearizable queries: call awaitCurrent() on a node, then read its manifest"
+                        + ONLY_FILES));
     }
 
     /** Handles a request from another member; see {@link #answerMembers}. */

@@ -82,10 +82,8 @@ final class SnapshotFiles implements StateMachineStorage {
         received = storage.getStorageDir().getTmpDir().toPath();
         Files.createDirectories(found);
         takeBack();
-        try (DirectoryStream<Path> unfinished = Files.newDirectoryStream(found, "*" + UNFINISHED)) {
-            for (Path file : unfinished) {
-                Files.delete(file);
-            }
+        for (Path unfinished : RaftDirectory.list(found, "snapshot.*_*" + UNFINISHED)) {
+            Files.delete(unfinished);
         }
         // The previous process may have been killed between an install and its fsync.
         refreshDurably();
@@ -114,7 +112,7 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     private List<Path> replacedDirectories() throws IOException {
-        return list(directory().resolveSibling(""), nameOf(directory()) + ".tmp*");
+        return RaftDirectory.list(directory().resolveSibling(""), nameOf(directory()) + ".tmp*");
     }
 
     /**
@@ -124,20 +122,12 @@ final class SnapshotFiles implements StateMachineStorage {
     void deleteInterruptedInstalls() throws IOException {
         List<Path> left = new ArrayList<>(replacedDirectories());
         Path arriving = received;
-        if (arriving != null && Files.isDirectory(arriving)) {
-            left.addAll(list(arriving, "snapshot-*"));
+        if (arriving != null) {
+            left.addAll(RaftDirectory.list(arriving, "snapshot-*"));
         }
         for (Path each : left) {
             log.get().info(LOG, "deletes {}, which an interrupted installation left", each);
             FileUtils.deleteFully(each);
-        }
-    }
-
-    private static List<Path> list(Path parent, String names) throws IOException {
-        try (DirectoryStream<Path> found = Files.newDirectoryStream(parent, names)) {
-            List<Path> paths = new ArrayList<>();
-            found.forEach(paths::add);
-            return paths;
         }
     }
 
@@ -292,7 +282,10 @@ final class SnapshotFiles implements StateMachineStorage {
             for (Path file : files) {
                 Matcher digest = DIGEST_NAME.matcher(nameOf(file));
                 boolean orphan = digest.matches() && !Files.exists(file.resolveSibling(digest.group(1)));
-                if (orphan || nameOf(file).endsWith(DAMAGED)) {
+                // Builds up to 0.3.0 gave this name to the snapshots of other state machines too.
+                boolean isDamaged = nameOf(file).endsWith(DAMAGED)
+                        && RaftDirectory.Beginning.of(file) != RaftDirectory.Beginning.OTHER;
+                if (orphan || isDamaged) {
                     Files.deleteIfExists(file);
                 }
             }

@@ -151,6 +151,11 @@ final class LocalLog {
                 .anyMatch(peer -> !peer.getId().equals(division.getId()));
     }
 
+    /** Returns true if this node leads, and has applied the entries of earlier terms. */
+    boolean isLeaderReady() {
+        return division.getInfo().isLeaderReady();
+    }
+
     /** A listener never campaigns, so Ratis never clears its leader. Here it has none after an election timeout, like a voter. */
     boolean hasLeader() {
         DivisionInfo info = division.getInfo();

@@ -54,6 +54,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final Host host;
     private final @Nullable Enrollment enrollment;
     private final LogWitness witness;
+    private final boolean isOfApplication;
     private final LogIdentity peers;
     private final AtomicBoolean isRecordQueued = new AtomicBoolean();
 
@@ -125,6 +126,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.host = host;
         this.enrollment = enrollment;
         this.witness = witness;
+        this.isOfApplication = isOfApplication;
         this.standing = enrollment == null ? Standing.VOTING : new Standing(Kind.WAITING, "");
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
     }
@@ -145,7 +147,21 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /** Returns true if this node may open its writer session. Not before its first entry, because the session tells others that it had a log. */
     public boolean mayWrite() {
-        return mayServe() && bootstrap == null;
+        return mayServe() && bootstrap == null && isLogOfManifest();
+    }
+
+    /**
+     * Returns false while the leader may run another state machine, which would take this node's entries for its own. An application may
+     * have given the plugin the id of its own group, on a new member. The leader of a file group opens the first session.
+     */
+    private boolean isLogOfManifest() {
+        LocalLog log = local;
+        if (enrollment != null || isOfApplication || host.manifest().history() != null) {
+            return true;
+        }
+        return log != null
+                && host.manifest().stopped() == null
+                && (log.isLeaderReady() || log.expectedHistory() != null);
     }
 
     /** Returns true while this node waits for its first log entry. */

@@ -480,6 +480,7 @@ public final class FileReplicationNode implements AutoCloseable {
             boolean usesSecretTls = hasSecretTls || NodeChecks.needsSecretTls(listening, properties, parameters);
             RaftProperties settings = serverProperties(listening, raft);
             NodeChecks.portsAreFree(listening, settings, parameters);
+            NodeChecks.hasNoForeignGroup(raft, members.getGroupId(), settings);
             try (Survivor survivor = survivor()) {
                 survivor.finishInterrupted();
             }

@@ -55,7 +55,7 @@ import org.slf4j.LoggerFactory;
  * <pre>{@code
  * FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
  *         .setServerId(id).setProperties(properties).setParameters(parameters).setSecrets(secrets).tlsFromSecret()
- *         .addGroup(GroupSettings.of(groupId, storageRoot))
+ *         .addGroupBeside(GroupSettings.of(ownGroupId, storageRoot))
  *         .build();
  * RaftServer server = RaftServer.newBuilder()
  *         .setServerId(...).setGroup(...).setProperties(properties).setParameters(parameters)
@@ -64,6 +64,7 @@ import org.slf4j.LoggerFactory;
  *         .build();
  * server.start();
  * plugin.start(server);
+ * FileReplication files = plugin.group(ownGroupId).files();
  * }</pre>
  *
  * <p>Build the plugin before the server. Building checks every setting, opens each group's storage, and adds the file server to
@@ -144,10 +145,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /**
      * Like {@link #registry(StateMachine.Registry)}, for a server with one group:
      * {@code RaftServer.newBuilder().setStateMachine(plugin.wrap(groupId, own))}. Call it once for each server.
+     *
+     * @throws IllegalStateException after {@link Builder#addGroupBeside}, because the server then has two groups
      */
     public StateMachine wrap(RaftGroupId group, StateMachine own) {
         Objects.requireNonNull(group, "group");
         Objects.requireNonNull(own, "own");
+        if (!groups.withFilesBeside().isEmpty()) {
+            throw new IllegalStateException("With addGroupBeside, the server has two state machines: call"
+                    + " setStateMachineRegistry(plugin.registry(id -> yours)) on the RaftServer.Builder, and not wrap");
+        }
         return registry(id -> own).apply(group);
     }
 
@@ -214,10 +221,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
         return machine;
     }
 
-    /** Returns the state machines for the groups of this plugin, and none for other groups. */
+    /**
+     * Returns the state machines for the groups of this plugin, and none for other groups. The server does not start if it finds the
+     * group of another state machine on its disk.
+     */
     @SuppressWarnings("NullAway") // Ratis's interface is not annotated.
     public StateMachine.Registry registry() {
-        return registry(group -> null);
+        return registry(group -> {
+            groups.requireNotForeign(group);
+            return null;
+        });
     }
 
     /**
@@ -230,7 +243,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      *
      * <p>Blocks while the storage is opened, and while a removed group with the same id is being closed.
      *
-     * @throws IllegalArgumentException if the group already exists or a setting is invalid
+     * @throws IllegalArgumentException if the group already exists, another state machine has written its Raft directory, or a setting is invalid
      * @throws IllegalStateException if the plugin is closed
      * @throws StorageException if the storage root cannot store files safely
      */
@@ -280,7 +293,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
     }
 
-    /** Returns everything about one group. Throws {@link IllegalArgumentException} if this plugin does not have the group. */
+    /**
+     * Returns everything about one file group: the one with this id, or the one {@linkplain Builder#addGroupBeside beside} your group with
+     * this id.
+     *
+     * @throws IllegalArgumentException if this plugin has no such group
+     */
     public ReplicatedGroup group(RaftGroupId group) {
         ReplicatedGroup handle = groups.handle(group);
         if (handle == null) {
@@ -360,6 +378,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** Collects and checks settings. Not thread-safe. */
     public static final class Builder {
         private final List<GroupSettings> groups = new ArrayList<>();
+        private final List<GroupSettings> groupsBeside = new ArrayList<>();
         private @Nullable NodeId serverId;
         private @Nullable ClusterSecrets secrets;
         private @Nullable RaftProperties properties;
@@ -455,7 +474,33 @@ public final class FileReplicationPlugin implements AutoCloseable {
             return this;
         }
 
-        /** Adds a group whose files are replicated. */
+        /**
+         * Gives a group of the application files, in a second Raft group with the same members. {@code own} has the id of the
+         * application's group, whose state machine, log and snapshots stay as they are. {@link FileReplicationPlugin#group} accepts that id,
+         * and {@link ReplicatedGroup#id} is the id of the file group, which is the same on all members.
+         *
+         * <p>Make this call at every start, on every member. The server needs {@link FileReplicationPlugin#registry(StateMachine.Registry)}.
+         * The file group begins in the background, when the application's group has a leader, and each of its voters has replied, with or
+         * without the plugin. From then on it needs a majority, like any group. {@link ReplicatedGroup#raftProblem} tells what it waits for.
+         *
+         * <p>The file group does not follow later changes of members, because such a change must wait until the files are safe. Call {@link
+         * MemberChange#add} after you have added a member to your group, and {@link MemberChange#remove} before you stop one for good.
+         *
+         * @throws IllegalArgumentException if {@code own} has a manifest
+         */
+        public Builder addGroupBeside(GroupSettings own) {
+            if (Objects.requireNonNull(own, "own").manifest() != null) {
+                throw new IllegalArgumentException("Group " + own.group()
+                        + " has its manifest inside your state machine, and needs no second group: call addGroup");
+            }
+            groupsBeside.add(own);
+            return this;
+        }
+
+        /**
+         * Adds a group that has only files, and the plugin's state machine. For the id of your own group, use {@link #addGroupBeside} or
+         * {@link GroupSettings#withManifest}.
+         */
         public Builder addGroup(GroupSettings group) {
             groups.add(Objects.requireNonNull(group, "group"));
             return this;
@@ -481,7 +526,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Checks all settings, opens the storage of each group, and installs the file server.
          *
-         * @throws IllegalArgumentException if a part is missing or a setting is invalid
+         * @throws IllegalArgumentException if a part is missing, a setting is invalid, or another state machine has written the Raft
+         *     directory of a file group. Nothing in that directory is changed
          * @throws StorageException if a storage root cannot store files safely
          */
         public FileReplicationPlugin build() throws StorageException {
@@ -546,12 +592,15 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     installedIn,
                     addresses,
                     shipsSnapshots,
-                    opened::find,
+                    opened,
                     id -> onDemand.state(id) != null);
             boolean isBuilt = false;
             try {
                 for (GroupSettings settings : groups) {
                     opened.add(settings, enrollment);
+                }
+                for (GroupSettings settings : groupsBeside) {
+                    opened.addBeside(settings);
                 }
                 setup.install(
                         serving,

@@ -133,6 +133,10 @@ final class GroupFiles {
                 fetching.progressTimeout(),
                 chain != null,
                 context.newLog());
+        if (raft.isBeside()) {
+            // The server gets such a group some time after the plugin's start.
+            quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
+        }
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         replication = context.own(new LocalFileReplication(
                 new LocalNode(

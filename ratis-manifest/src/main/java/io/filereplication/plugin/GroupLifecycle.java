@@ -49,7 +49,7 @@ final class GroupLifecycle {
         if (isStarted.compareAndSet(false, true)) {
             // A program that joins needs the whole id. Ratis's name of a group has only its end.
             LOG.info("{}: the group's id is {}", status.metrics().member(), group.value());
-            raft.participation().start();
+            raft.start();
         }
     }
 

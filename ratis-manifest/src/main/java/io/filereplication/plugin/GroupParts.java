@@ -22,12 +22,16 @@ import io.filereplication.store.Store;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.upgrade.LeaderDuties;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -61,14 +65,20 @@ final class GroupParts implements AutoCloseable {
      * Opens the group's storage and creates its parts. Starts nothing. On failure nothing stays open.
      *
      * @param enrollment null in an application's own server
+     * @param beside the application's group whose members this group gets, or null
      * @param onRemoved called on a thread of Ratis when the server has removed the group
      */
-    static GroupParts open(Host host, GroupSettings settings, @Nullable Enrollment enrollment, Runnable onRemoved)
+    static GroupParts open(
+            Host host,
+            GroupSettings settings,
+            @Nullable Enrollment enrollment,
+            @Nullable RaftGroupId beside,
+            Runnable onRemoved)
             throws StorageException {
         Closer closer = new Closer(host.node().self() + "@" + settings.group());
         GroupParts opened = null;
         try {
-            opened = new GroupParts(closer, host, settings, enrollment, onRemoved);
+            opened = new GroupParts(closer, host, settings, enrollment, beside, onRemoved);
             return opened;
         } finally {
             if (opened == null) {
@@ -78,7 +88,12 @@ final class GroupParts implements AutoCloseable {
     }
 
     private GroupParts(
-            Closer closer, Host host, GroupSettings settings, @Nullable Enrollment enrollment, Runnable onRemoved)
+            Closer closer,
+            Host host,
+            GroupSettings settings,
+            @Nullable Enrollment enrollment,
+            @Nullable RaftGroupId beside,
+            Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
         GroupId id = RaftIds.groupId(settings.group());
@@ -89,9 +104,18 @@ final class GroupParts implements AutoCloseable {
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(id, new Observer(onRemoved)) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
+        if (stateMachine != null) {
+            requireOwn(stateMachine, host.node().properties(), settings.group());
+        }
         LocalFiles store = GroupFiles.openStore(context, manifest, this::files);
         raft = new GroupRaft(
-                context, manifest, store, enrollment, () -> lifecycle().onStandingChecked());
+                context,
+                manifest,
+                stateMachine,
+                store,
+                enrollment,
+                beside == null ? null : new GroupBeside(beside, context),
+                () -> lifecycle().onStandingChecked());
         files = new GroupFiles(context, pull, manifest, store, raft);
         status = new GroupStatus(context, manifest, stateMachine, store, raft, files, latencies, host.snapshots());
         JoinHandler joinHandler = enrollment == null
@@ -125,6 +149,17 @@ final class GroupParts implements AutoCloseable {
         GroupMonitor monitor = new GroupMonitor(context, manifest, raft, files.puller(), status.local());
         lifecycle = new GroupLifecycle(id, raft, files, status, monitor, duties, host.serving());
         subscribe(store);
+    }
+
+    private static void requireOwn(ManifestStateMachine machine, RaftProperties properties, RaftGroupId group)
+            throws StorageException {
+        for (Path directory : NodeChecks.raftDirectories(properties, group)) {
+            try {
+                machine.requireOwn(directory, properties);
+            } catch (IOException e) {
+                throw GroupRaft.unusable(directory, e);
+            }
+        }
     }
 
     /** Subscribes the parts to the events of the parts that were created before them. */

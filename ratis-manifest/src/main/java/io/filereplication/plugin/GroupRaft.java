@@ -8,6 +8,7 @@ import io.filereplication.client.Writer;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Joining;
 import io.filereplication.membership.LogIdentity;
@@ -26,6 +27,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -42,6 +44,7 @@ final class GroupRaft {
 
     private final GroupContext context;
     private final @Nullable Enrollment enrollment;
+    private final @Nullable GroupBeside beside;
     private final RaftMembership members;
     private final Participation participation;
     private final GroupClient client;
@@ -55,18 +58,23 @@ final class GroupRaft {
     private final RaftHealth health;
 
     /**
+     * @param stateMachine null if the application's own state machine contains the manifest
      * @param enrollment null in an application's own server
+     * @param beside null unless this group gets the members of an application's group
      * @param onStandingChecked called after each check of this node's standing; must not block
      */
     GroupRaft(
             GroupContext context,
             Manifest manifest,
+            @Nullable ManifestStateMachine stateMachine,
             LocalFiles store,
             @Nullable Enrollment enrollment,
+            @Nullable GroupBeside beside,
             Runnable onStandingChecked)
             throws StorageException {
         this.context = context;
         this.enrollment = enrollment;
+        this.beside = beside;
         this.manifest = manifest;
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
@@ -79,7 +87,8 @@ final class GroupRaft {
         participation = context.own(new Participation(
                 self,
                 new Participation.Host(
-                        context::division,
+                        // A server that does not use the plugin's registry has another state machine in this group.
+                        () -> stateMachine == null || stateMachine.getServer().isDone() ? context.division() : null,
                         manifest,
                         this::isCurrent,
                         onStandingChecked,
@@ -104,25 +113,43 @@ final class GroupRaft {
         joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
         report = new MembershipReport(participation, enrollment, joining, members, manifest);
         health = new RaftHealth(
-                settings.group(), context.server()::started, report::exclusion, this::isJoining, context.scheduler());
+                settings.group(), context.server()::started, this::exclusion, this::isJoining, context.scheduler());
     }
 
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
-        for (Path raftDirectory : NodeChecks.raftDirectories(context.node().properties())) {
-            Path current =
-                    raftDirectory.resolve(settings.group().getUuid().toString()).resolve("current");
+        for (Path directory : NodeChecks.raftDirectories(context.node().properties(), settings.group())) {
             try {
-                witness.restoreTerm(current);
+                witness.restoreTerm(directory.resolve("current"));
             } catch (IOException e) {
-                throw new StorageException(
-                        StorageException.Kind.FAILED,
-                        "The Raft directory " + current + " cannot be used: " + Reasons.of(e),
-                        e);
+                throw unusable(directory.resolve("current"), e);
             }
         }
         return witness;
+    }
+
+    static StorageException unusable(Path raftDirectory, IOException cause) {
+        return new StorageException(
+                StorageException.Kind.FAILED,
+                "The Raft directory " + raftDirectory + " cannot be used: " + Reasons.of(cause),
+                cause);
+    }
+
+    /** Starts the checks of this node's standing, and adds a group beside the application's to the server. Call this once. */
+    void start() {
+        participation.start();
+        if (beside != null) {
+            beside.start();
+        }
+    }
+
+    boolean isBeside() {
+        return beside != null;
+    }
+
+    private Optional<String> exclusion() {
+        return (beside == null ? Optional.<String>empty() : beside.problem()).or(report::exclusion);
     }
 
     private Joining newJoining(Enrollment own) {

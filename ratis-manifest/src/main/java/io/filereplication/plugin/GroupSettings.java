@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The settings of one group. Begin with {@link #of}. Later versions may add settings, and keep this constructor.
  *
- * @param group the Raft group whose log contains the manifest
+ * @param group the Raft group whose log contains the manifest. For {@code addGroupBeside}, the application's own group
  * @param storageRoot directory for the group's files; must not overlap with another group's or with the Raft directory
  * @param filter selects the files that this node wants
  * @param events listener for changes of this node's files
@@ -57,6 +57,10 @@ public record GroupSettings(
                 List.of(),
                 0,
                 null);
+    }
+
+    GroupSettings withGroup(RaftGroupId other) {
+        return new GroupSettings(other, storageRoot, filter, events, resolver, addresses, copies, manifest);
     }
 
     /** Returns a copy with another filter. */

@@ -1,15 +1,20 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.workaround.LeftOverGroup;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
@@ -31,6 +36,7 @@ final class GroupTable {
     /** The reserved ids with their storage roots. */
     private final Map<RaftGroupId, Path> reserved = new HashMap<>();
 
+    private final Set<RaftGroupId> withFilesBeside = new HashSet<>();
     private final Map<RaftGroupId, ReplicatedGroup> open = new HashMap<>();
     private final Map<RaftGroupId, CompletableFuture<Void>> closing = new HashMap<>();
     /**
@@ -54,6 +60,33 @@ final class GroupTable {
      * @throws IllegalStateException after {@link #close()}
      */
     void add(GroupSettings settings, @Nullable Enrollment enrollment) throws StorageException {
+        add(settings, enrollment, null);
+    }
+
+    /** Opens the storage of the file group beside the application's group of {@code settings}. Call this before the server is built. */
+    void addBeside(GroupSettings settings) throws StorageException {
+        RaftGroupId id = GroupBeside.idOf(settings.group());
+        synchronized (this) {
+            if (reserved.containsKey(settings.group()) || !withFilesBeside.add(settings.group())) {
+                throw new IllegalArgumentException("Group " + settings.group() + " was added twice");
+            }
+        }
+        try {
+            add(settings.withGroup(id), null, settings.group());
+            GroupBeside.hideIfEmpty(id, shared.properties());
+        } catch (IOException e) {
+            throw GroupRaft.unusable(
+                    NodeChecks.raftDirectories(shared.properties(), id).get(0), e);
+        }
+    }
+
+    /** The application's groups that have a file group beside them. */
+    synchronized Set<RaftGroupId> withFilesBeside() {
+        return Set.copyOf(withFilesBeside);
+    }
+
+    private void add(GroupSettings settings, @Nullable Enrollment enrollment, @Nullable RaftGroupId beside)
+            throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
         for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties())) {
@@ -63,7 +96,7 @@ final class GroupTable {
         reserve(id, root);
         GroupParts opened = null;
         try {
-            opened = GroupParts.open(host, settings, enrollment, () -> {
+            opened = GroupParts.open(host, settings, enrollment, beside, () -> {
                 var unused = closeLater(id);
             });
         } finally {
@@ -101,7 +134,7 @@ final class GroupTable {
         if (closed) {
             throw new IllegalStateException("The plugin is closed");
         }
-        if (reserved.containsKey(id)) {
+        if (reserved.containsKey(id) || withFilesBeside.contains(id)) {
             throw new IllegalArgumentException("Group " + id + " was added twice");
         }
         reserved.forEach((other, otherRoot) -> {
@@ -114,22 +147,20 @@ final class GroupTable {
     }
 
     private boolean hasRaftDirectory(RaftGroupId id) {
-        return NodeChecks.raftDirectories(shared.properties()).stream()
-                .anyMatch(directory ->
-                        Files.isDirectory(directory.resolve(id.getUuid().toString())));
+        return NodeChecks.raftDirectories(shared.properties(), id).stream().anyMatch(Files::isDirectory);
     }
 
     private synchronized void release(RaftGroupId id) {
         reserved.remove(id);
     }
 
+    /** Returns the file group with this id, or the one beside the application's group with this id. */
     synchronized @Nullable ReplicatedGroup handle(RaftGroupId id) {
-        return open.get(id);
+        return open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
     }
 
-    @Nullable
-    GroupParts find(RaftGroupId id) {
-        ReplicatedGroup group = handle(id);
+    synchronized @Nullable GroupParts find(RaftGroupId id) {
+        ReplicatedGroup group = open.get(id);
         return group == null ? null : group.parts();
     }
 
@@ -142,14 +173,32 @@ final class GroupTable {
     /**
      * Returns a stand-in for a group that has no state machine, but that the server finds on its disk while it starts.
      *
-     * @throws IllegalArgumentException if the server was told to serve the group
+     * @throws IllegalArgumentException if the server was told to serve the group, or if the application needs the group
      */
     StateMachine leftOver(RaftGroupId id) {
+        if (withFilesBeside().contains(id)) {
+            throw new IllegalArgumentException(
+                    "The registry has no state machine for your group " + id + ": call plugin.registry(id -> yours)");
+        }
         boolean isFound = server.get() == null && hasRaftDirectory(id);
         if (!isFound) {
             throw new IllegalArgumentException("No files are replicated in group " + id + ": add it to the plugin");
         }
         return LeftOverGroup.stateMachine();
+    }
+
+    /** Throws {@link IllegalArgumentException} if another state machine has written this group's Raft directory. */
+    void requireNotForeign(RaftGroupId id) {
+        for (Path directory : NodeChecks.raftDirectories(shared.properties(), id)) {
+            try {
+                RaftDirectory.examine(directory, shared.properties()).foreign().ifPresent(evidence -> {
+                    throw new IllegalArgumentException(evidence
+                            + ". Nothing was changed. Pass that state machine to plugin.registry(id -> yours)");
+                });
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+        }
     }
 
     LocalServer server() {

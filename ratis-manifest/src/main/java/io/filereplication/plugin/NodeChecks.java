@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.workaround.AppendEntriesFix;
@@ -14,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -23,6 +25,7 @@ import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.rpc.SupportedRpcType;
@@ -71,6 +74,27 @@ final class NodeChecks {
         return RaftServerConfigKeys.storageDir(properties).stream()
                 .map(File::toPath)
                 .toList();
+    }
+
+    /** The directories of which one may have the log of {@code group}. */
+    static List<Path> raftDirectories(RaftProperties properties, RaftGroupId group) {
+        return raftDirectories(properties).stream()
+                .map(directory -> directory.resolve(group.getUuid().toString()))
+                .toList();
+    }
+
+    /** Checks that no other state machine has a group in the Raft directory of a node. Ratis would open the log of each group there. */
+    static void hasNoForeignGroup(Path raft, RaftGroupId own, RaftProperties properties) throws IOException {
+        for (Path other : RaftDirectory.list(raft, "????????-????-????-????-????????????")) {
+            Optional<String> foreign = other.endsWith(own.getUuid().toString())
+                    ? Optional.empty()
+                    : RaftDirectory.examine(other, properties).foreign();
+            if (foreign.isPresent()) {
+                throw new IllegalArgumentException(
+                        foreign.get() + ". Nothing was changed. Give this node a Raft directory"
+                                + " of its own (node.raft, setRaftDirectory), or add the plugin to that program with addGroupBeside");
+            }
+        }
     }
 
     /** Checks that the Netty data stream is enabled. Files travel over it, and Ratis disables it by default. */

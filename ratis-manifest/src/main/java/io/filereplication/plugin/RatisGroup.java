@@ -34,7 +34,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
-import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -72,15 +72,12 @@ final class RatisGroup implements MemberChange.Group {
 
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
-    private final RaftGroupId id;
     private final GroupContext context;
     private final Manifest manifest;
     private final GroupRaft raft;
     private final GroupFiles files;
     private final GroupStatus status;
     private final MemberRequests requests;
-    private final RaftProperties properties;
-    private final Parameters parameters;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused for the next ones, because it caches the leader. */
@@ -99,11 +96,7 @@ final class RatisGroup implements MemberChange.Group {
         this.files = files;
         this.status = status;
         this.requests = requests;
-        this.id = context.settings().group();
         this.self = context.self();
-        this.properties = new RaftProperties(context.node().properties());
-        this.parameters = context.node().parameters();
-        RaftClientConfigKeys.Rpc.setRequestTimeout(this.properties, REQUEST_TIMEOUT);
     }
 
     @Override
@@ -120,16 +113,21 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public void check(RaftPeer joining) throws IOException {
         String silent = joining.getAddress();
-        // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient raftClient = connect(List.of(joining))) {
-            requireCanJoin(joining, info(raftClient, joining));
+        try {
+            requireCanJoin(joining, info(context, joining));
             silent = joining.getDataStreamAddress();
-            try (Socket stream = new Socket()) {
-                stream.connect(NetUtils.createSocketAddr(silent), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
-            }
+            probe(silent);
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
+            if (raft.isBeside()) {
+                // The node adds the file group to its server soon after it has become a member of the application's
+                // group.
+                throw new IOException(
+                        silent
+                                + ": it has no file group. It needs addGroupBeside, and must be a member of your own group first",
+                        e);
+            }
             throw new MemberChangeException(
                     Kind.NOT_READY,
                     joining.getId() + " at " + joining.getAddress()
@@ -137,15 +135,30 @@ final class RatisGroup implements MemberChange.Group {
                     e);
         } catch (IOException e) {
             Optional<String> difference = TlsProbe.mayExplain(e)
-                    ? new TlsProbe(parameters, System::nanoTime).difference(joining.getAddress())
+                    ? new TlsProbe(context.node().parameters(), System::nanoTime).difference(joining.getAddress())
                     : Optional.empty();
             throw new IOException(silent + ": " + difference.orElseGet(() -> rootCause(e)), e);
         }
     }
 
-    private GroupInfoReply info(RaftClient raftClient, RaftPeer joining) throws IOException {
-        try {
-            return raftClient.getGroupManagementApi(joining.getId()).info(id);
+    /** Returns if something listens at {@code address}. Sends nothing. */
+    static void probe(String address) throws IOException {
+        try (Socket socket = new Socket()) {
+            socket.connect(NetUtils.createSocketAddr(address), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
+        }
+    }
+
+    /** Requests the state of the group on one server, which need not be a member. Blocks. */
+    static GroupInfoReply info(GroupContext context, RaftPeer server) throws IOException {
+        // A new client each time: it resolves the name again, and its pauses do not grow after failures.
+        try (RaftClient raftClient = connect(context, List.of(server))) {
+            GroupManagementApi groups = raftClient.getGroupManagementApi(server.getId());
+            RaftGroupId id = context.settings().group();
+            // The server would log a stack trace for each request about a group that it lacks.
+            if (!groups.list().getGroupIds().contains(id)) {
+                throw new GroupMismatchException(server.getId() + " does not serve " + id);
+            }
+            return groups.info(id);
         } catch (StatusRuntimeException e) {
             // Ratis 3.3.0 translates the failures of all other requests to a server, but not of this one.
             throw GrpcUtil.unwrapException(e);
@@ -307,7 +320,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public void set(Members present, Members next) throws IOException {
-        RaftClient raftClient = client == null ? connect(present.voters()) : client;
+        RaftClient raftClient = client == null ? connect(context, present.voters()) : client;
         client = raftClient;
         try {
             raftClient
@@ -327,7 +340,7 @@ final class RatisGroup implements MemberChange.Group {
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members =
                         present.all().stream().map(RaftPeer::getId).toList();
-                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties);
+                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties(context));
             }
             throw e;
         }
@@ -339,17 +352,23 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     /** Creates a client that does not retry. */
-    private RaftClient connect(Collection<RaftPeer> servers) {
+    private static RaftClient connect(GroupContext context, Collection<RaftPeer> servers) {
         return RaftClient.newBuilder()
-                .setRaftGroup(RaftGroup.valueOf(id, servers))
-                .setProperties(properties)
-                .setParameters(parameters)
+                .setRaftGroup(RaftGroup.valueOf(context.settings().group(), servers))
+                .setProperties(properties(context))
+                .setParameters(context.node().parameters())
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build();
     }
 
+    private static RaftProperties properties(GroupContext context) {
+        RaftProperties properties = new RaftProperties(context.node().properties());
+        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, REQUEST_TIMEOUT);
+        return properties;
+    }
+
     /** Returns the root cause. Ratis wraps it in a message about its number of attempts. */
-    private static String rootCause(IOException failure) {
+    static String rootCause(Exception failure) {
         Throwable root = Reasons.root(failure);
         // Ratis's message about a timeout describes its request.
         return root instanceof TimeoutIOException || root instanceof TimeoutException

@@ -25,7 +25,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -84,7 +83,7 @@ final class SetupCheck {
     private final Parameters parameters;
     private final AddressBook addresses;
     private final boolean shipsSnapshots;
-    private final Function<RaftGroupId, @Nullable GroupParts> fileGroups;
+    private final GroupTable fileGroups;
     private final Predicate<RaftGroupId> isOnDemand;
 
     /** The names of the groups' Raft directories before the server was built, except those with a rejected start. */
@@ -115,7 +114,7 @@ final class SetupCheck {
             Parameters parameters,
             AddressBook addresses,
             boolean shipsSnapshots,
-            Function<RaftGroupId, @Nullable GroupParts> fileGroups,
+            GroupTable fileGroups,
             Predicate<RaftGroupId> isOnDemand) {
         this.self = self;
         this.properties = properties;
@@ -204,8 +203,11 @@ final class SetupCheck {
                 newGroups.add(group);
                 rejects |= hasServerMistake || !ofGroup.mistakes.isEmpty();
             }
-            findings.mistakes.addAll(ofGroup.mistakes);
-            findings.doubts.addAll(ofGroup.doubts);
+            rejects |= hasOtherStateMachine(server, group);
+            findings.addAll(ofGroup);
+        }
+        for (RaftGroupId own : fileGroups.withFilesBeside()) {
+            rejects |= checkBeside(server, own, hasServerMistake, findings);
         }
         if (rejects) {
             newGroups.forEach(group -> setRejected(group, true));
@@ -242,6 +244,11 @@ final class SetupCheck {
             (isCertain ? mistakes : doubts).add(message);
         }
 
+        void addAll(Findings more) {
+            mistakes.addAll(more.mistakes);
+            doubts.addAll(more.doubts);
+        }
+
         void log() {
             mistakes.forEach(message -> LOG.error("{}: {}", self, message));
             doubts.forEach(message -> LOG.warn("{}: {}", self, message));
@@ -261,6 +268,14 @@ final class SetupCheck {
                         + SAME_PROPERTIES);
             }
         });
+        if (!shipsSnapshots
+                && !fileGroups.withFilesBeside().isEmpty()
+                && !RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(server.getProperties())) {
+            findings.doubts.add(
+                    RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY
+                            + " is false, so a member that is behind a purged log of the file group cannot catch up: call"
+                            + " shipSnapshots() on the plugin's builder, which leaves your own transfer in charge of your group");
+        }
         if (shipsSnapshots && !hasRegistry && !server.getGroupIds().iterator().hasNext()) {
             findings.doubts.add(
                     "The plugin's registry is not in use, so no group will get a snapshot: " + USE_REGISTRY);
@@ -305,9 +320,47 @@ final class SetupCheck {
         }
     }
 
+    /** Returns true if the server has given a file group to another state machine. Such a group has never worked. */
+    private boolean hasOtherStateMachine(RaftServer server, RaftGroupId id) {
+        GroupParts files = fileGroups.find(id);
+        RaftServer.Division division = division(server, id);
+        return files != null
+                && files.hasStateMachine()
+                && division != null
+                && !registered.containsKey(id)
+                && !files.stateMachine().getServer().isDone()
+                && !files.stateMachine().equals(division.getStateMachine());
+    }
+
+    /** Checks the application's group, whose members a new file group will get. Returns true if a mistake must fail the start. */
+    private boolean checkBeside(RaftServer server, RaftGroupId own, boolean hasServerMistake, Findings findings) {
+        RaftServer.Division division = division(server, own);
+        if (division == null ? !hasRegistry : !registered.containsKey(own)) {
+            findings.mistakes.add(
+                    "The server does not use the plugin's registry, so it would give the files beside " + own
+                            + " to your state machine: call setStateMachineRegistry(plugin.registry(id -> yours)) on the"
+                            + " RaftServer.Builder");
+            return true;
+        }
+        if (division == null) {
+            return false;
+        }
+        addresses.addDefaults(InitialPeers.of(division));
+        GroupParts files = fileGroups.find(GroupBeside.idOf(own));
+        if (files == null
+                || division(server, GroupBeside.idOf(own)) != null
+                || division.getGroup().getPeers().size() == 1) {
+            return false;
+        }
+        Findings ofGroup = new Findings();
+        checkAddresses(server, division.getGroup(), files.context().settings().addresses(), ofGroup);
+        findings.addAll(ofGroup);
+        return hasServerMistake || !ofGroup.mistakes.isEmpty();
+    }
+
     /** Returns true if a mistake must fail the start: the group needs the plugin, has other members, and has never run with it. */
     private boolean checkGroup(RaftServer server, RaftGroupId id, @Nullable Registered machine, Findings findings) {
-        GroupParts files = fileGroups.apply(id);
+        GroupParts files = fileGroups.find(id);
         RaftServer.Division division = division(server, id);
         if (division == null || (files == null && !shipsSnapshots) || (machine != null && machine.own() == null)) {
             return false;
@@ -326,7 +379,10 @@ final class SetupCheck {
             findings.add(
                     needsManifest || machine != null || registered.isEmpty(),
                     "The state machine of group " + id + " is not from the plugin, so its members get no "
-                            + (needsManifest ? "files: " : "snapshots: ") + USE_REGISTRY);
+                            + (needsManifest ? "files: " : "snapshots: ") + USE_REGISTRY
+                            + (needsManifest
+                                    ? ". If that is your own group, call addGroupBeside instead of addGroup"
+                                    : ""));
         }
         if (group.getPeers().size() > 1) {
             checkAddresses(

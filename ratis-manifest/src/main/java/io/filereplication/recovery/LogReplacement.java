@@ -1,6 +1,7 @@
 package io.filereplication.recovery;
 
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.manifest.RaftDirectory;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -120,7 +121,7 @@ final class LogReplacement {
 
     /** Completes a committed replacement. {@code trust} gets the new snapshot, and writes its history into the journal. */
     void finish(CheckedConsumer<Path, IOException> trust) throws IOException {
-        List<Path> snapshots = Directories.list(staged.resolve(SNAPSHOTS), "snapshot.*");
+        List<Path> snapshots = RaftDirectory.list(staged.resolve(SNAPSHOTS), "snapshot.*");
         if (!snapshots.isEmpty()) {
             if (Files.exists(staged.resolve(TRUST))) {
                 trust.accept(snapshots.get(0));
@@ -138,13 +139,13 @@ final class LogReplacement {
 
     private void moveOldLog(Path aside) throws IOException {
         Path oldCurrent = Files.createDirectories(aside.resolve(CURRENT));
-        for (Path old : Directories.list(current, "*")) {
+        for (Path old : RaftDirectory.list(current, "*")) {
             if (!old.equals(staged)) {
-                move(old, oldCurrent.resolve(Directories.nameOf(old)));
+                move(old, oldCurrent.resolve(String.valueOf(old.getFileName())));
             }
         }
-        for (Path old : Directories.list(directory, "{sm,sm.tmp*,tmp,.filereplication}")) {
-            move(old, aside.resolve(Directories.nameOf(old)));
+        for (Path old : RaftDirectory.list(directory, "{sm,sm.tmp*,tmp,.filereplication}")) {
+            move(old, aside.resolve(String.valueOf(old.getFileName())));
         }
     }
 

@@ -1,11 +1,11 @@
 package io.filereplication.recovery;
 
-import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.manifest.ApplyOutcome;
 import io.filereplication.manifest.CorruptSnapshotException;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.manifest.UnsupportedSnapshotException;
 import java.io.IOException;
@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -53,9 +54,14 @@ final class StoredLog {
     /**
      * Reads the group's Raft directory, any part of which may be missing or damaged.
      *
-     * @throws IOException also if the log needs a newer build, or has entries of an application's state machine
+     * @throws IOException also if the log needs a newer build, or has the state of an application's state machine
      */
     static StoredLog read(Path directory, GroupId group, SizeInBytes maxEntry) throws IOException {
+        Optional<String> foreign = RaftDirectory.examine(directory, maxEntry).foreign();
+        if (foreign.isPresent()) {
+            throw new IOException(foreign.get() + ". Nothing was changed, because a recovery would lose that state."
+                    + " For the files beside that group, recover the file group: the log of the server names its id");
+        }
         StoredLog log = new StoredLog(directory, group);
         log.loadSnapshot();
         log.readConfiguration();
@@ -81,17 +87,11 @@ final class StoredLog {
         }
     }
 
-    /** Includes the directories in which an interrupted installation leaves snapshots. */
     private List<Snapshot> snapshotsNewestFirst() throws IOException {
-        List<Path> places = new ArrayList<>(Directories.list(directory, "{sm,sm.tmp*}"));
-        Path shipping = directory.resolve(FilePath.RESERVED_SEGMENT);
-        if (Files.exists(shipping.resolve("installing"))) {
-            places.addAll(Directories.list(shipping, "{downloaded,replaced}"));
-        }
         List<Snapshot> found = new ArrayList<>();
-        for (Path place : places) {
-            for (Path file : Directories.list(place, "snapshot.*")) {
-                Matcher name = SNAPSHOT.matcher(Directories.nameOf(file));
+        for (Path place : RaftDirectory.snapshotPlaces(directory)) {
+            for (Path file : RaftDirectory.list(place, "snapshot.*")) {
+                Matcher name = SNAPSHOT.matcher(String.valueOf(file.getFileName()));
                 if (name.matches()) {
                     found.add(new Snapshot(
                             file, TermIndex.valueOf(Long.parseLong(name.group(1)), Long.parseLong(name.group(2)))));
@@ -151,8 +151,8 @@ final class StoredLog {
     /** The segments that may have entries after the snapshot, in log order. */
     private List<LogSegmentPath> segments() throws IOException {
         List<LogSegmentPath> segments = new ArrayList<>();
-        for (Path file : Directories.list(directory.resolve(LogReplacement.CURRENT), "log_*")) {
-            Matcher name = SEGMENT.matcher(Directories.nameOf(file));
+        for (Path file : RaftDirectory.list(directory.resolve(LogReplacement.CURRENT), "log_*")) {
+            Matcher name = SEGMENT.matcher(String.valueOf(file.getFileName()));
             if (name.matches()) {
                 long last = name.group(1) == null ? -1 : Long.parseLong(name.group(1));
                 highestIndex = Math.max(highestIndex, last);
@@ -168,7 +168,6 @@ final class StoredLog {
 
     private void apply(LogEntryProto entry) {
         ByteString bytes = entry.getStateMachineLogEntry().getLogData();
-        hasApplicationState |= entry.hasStateMachineLogEntry() && !LogEntries.isEntry(bytes);
         if (entry.getTerm() < term) {
             // The entry is in the snapshot, or an installed snapshot has replaced it.
             return;

@@ -15,6 +15,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.FirstSnapshot;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.store.StoredJournal;
@@ -246,8 +247,8 @@ public final class Survivor implements AutoCloseable {
      */
     private Set<String> unclaimed(Collection<FileEntry> entries, StoredJournal journal) throws IOException {
         Set<String> names = new HashSet<>();
-        for (Path file : Directories.list(storageRoot.resolve(Names.KEPT), "*")) {
-            String name = Directories.nameOf(file);
+        for (Path file : RaftDirectory.list(storageRoot.resolve(Names.KEPT), "*")) {
+            String name = String.valueOf(file.getFileName());
             if (Names.isOwn(Names.KEPT, name) && !name.startsWith(Names.FOREIGN)) {
                 names.add(name);
             }

@@ -27,7 +27,8 @@ public final class AddressBook {
         putAll(overrides, this.overrides);
     }
 
-    static AddressBook in(@Nullable Parameters parameters) {
+    /** Returns the book of a server; an empty one if it has none. */
+    public static AddressBook in(@Nullable Parameters parameters) {
         AddressBook installed = parameters == null ? null : parameters.get(PARAMETER, AddressBook.class);
         return installed == null ? new AddressBook(List.of()) : installed;
     }

@@ -3,6 +3,7 @@ package io.filereplication.workaround;
 import java.io.IOException;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.rpc.CallId;
@@ -44,10 +45,20 @@ public final class LeftOverGroup {
         };
     }
 
+    /** A new leader would append an entry to the log. Returns false if the group does not run yet. */
+    private static boolean pauseElections(RaftServer server, RaftGroupId group) throws IOException {
+        return server.getDivision(group).getInfo().getLifeCycleState() == LifeCycle.State.RUNNING
+                && server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(
+                                ClientId.randomId(), server.getId(), group, CallId.getAndIncrement()))
+                        .isSuccess();
+    }
+
     /** Waits until the server runs, because Ratis cannot remove a group that is starting. */
     private static void remove(RaftServer server, RaftGroupId group) {
         try {
+            boolean isPaused = false;
             while (server.getLifeCycleState() == LifeCycle.State.STARTING) {
+                isPaused = isPaused || pauseElections(server, group);
                 Thread.sleep(POLL_MILLIS);
             }
             if (server.getLifeCycleState() == LifeCycle.State.RUNNING) {

@@ -33,6 +33,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The state machine and its snapshots on a real disk, without a server: start, snapshot, install, damage. */
 class SnapshotFilesTest {
@@ -356,6 +359,80 @@ class SnapshotFilesTest {
         assertThat(machine.manifest().get(FilePath.of("newer"))).isNotNull();
         assertThat(machine.manifest().isSettled()).isTrue();
         assertThat(told).containsExactly("initialized 3");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "sm/snapshot.1_5, 42",
+        "sm/snapshot.1_5, ''",
+        "sm/snapshot.1_5/CURRENT, MANIFEST-1",
+        "sm/checkpoint-5/CURRENT, MANIFEST-1",
+        "sm/snapshot.1_5.damaged, 42",
+        "sm/state.writing, 42",
+        "sm.tmp20260101/snapshot.1_5, 42",
+        ".filereplication/directories, /snapshots"
+    })
+    void theSnapshotOfAnotherStateMachineFailsTheStartAndStays(String name, String content) throws Exception {
+        Path file = stateMachineDirectory().resolveSibling(name);
+        Files.createDirectories(file.getParent());
+        Files.writeString(file, content);
+
+        assertThatThrownBy(this::start)
+                .hasMessageContainingAll("another state machine", "addGroupBeside", "withManifest")
+                .hasMessageNotContaining("move it away");
+        assertThat(file).hasContent(content);
+    }
+
+    /** The state machine of an application may have had a manifest inside, or may have used this directory later. */
+    @Test
+    void anotherSnapshotBesideOursFailsTheStartToo() throws Exception {
+        writeSnapshot(1, 3);
+        Files.writeString(stateMachineDirectory().resolve("snapshot.1_5"), "42");
+
+        assertThatThrownBy(this::start).hasMessageContainingAll("sm/snapshot.1_5", "move it away");
+        assertThat(names()).containsExactly("snapshot.1_3", "snapshot.1_5");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "FRM", "FRMAN_F\n", "\0\0\0\0\0\0\0\0\0"})
+    void aSnapshotOfOursIsRecognizedWithADamagedBeginning(String content) throws Exception {
+        writeSnapshot(1, 3);
+        logBeginsAt(0);
+        Files.writeString(stateMachineDirectory().resolve("snapshot.1_5"), content);
+        Files.writeString(stateMachineDirectory().resolve("notes.txt"), "an operator's");
+
+        assertThat(start().manifest().appliedIndex()).isEqualTo(3);
+        assertThat(names()).containsExactly("notes.txt", "snapshot.1_3", "snapshot.1_5.damaged");
+    }
+
+    @Test
+    void aSnapshotThatAnOlderBuildHasWronglyCalledDamagedIsNeverDeleted() throws Exception {
+        writeSnapshot(1, 3);
+        Files.writeString(stateMachineDirectory().resolve("snapshot.1_1.damaged"), "42");
+        Files.writeString(stateMachineDirectory().resolve("snapshot.1_2.damaged"), "FRMANIF\n");
+        SnapshotFiles files = new SnapshotFiles(Runnable::run, new Manifest(GROUP)::log, SnapshotFiles.DiskSync.FSYNC);
+        files.init(storage);
+
+        files.cleanupOldSnapshots(new SnapshotRetentionPolicy() {
+            @Override
+            public int getNumSnapshotsRetained() {
+                return 2;
+            }
+        });
+
+        assertThat(names()).containsExactly("snapshot.1_1.damaged", "snapshot.1_3");
+    }
+
+    @Test
+    void anInstalledSnapshotOfAnotherStateMachineIsNotCalledDamaged() throws Exception {
+        ManifestStateMachine machine = start();
+        machine.pause();
+        Files.writeString(stateMachineDirectory().resolve("snapshot.1_5"), "42");
+
+        assertThatThrownBy(machine::reinitialize)
+                .hasMessageContainingAll("another state machine", "addGroupBeside")
+                .hasMessageNotContaining("remove");
+        assertThat(names()).containsExactly("snapshot.1_5");
     }
 
     @Test

@@ -86,7 +86,7 @@ class SnapshotPowerLossTest {
     @Test
     void aDamagedSnapshotStaysPutAsideAfterAPowerLoss() throws Exception {
         putInPlace(receive(7));
-        Files.write(stateMachineDirectory().resolve("snapshot.1_9"), new byte[] {1});
+        Files.write(stateMachineDirectory().resolve("snapshot.1_9"), SnapshotFormat.MAGIC);
         Files.write(storage.getStorageDir().getCurrentDir().toPath().resolve("log_inprogress_8"), new byte[] {1});
         start();
 

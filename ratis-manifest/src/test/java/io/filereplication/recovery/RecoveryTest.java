@@ -13,6 +13,7 @@ import io.filereplication.Sha256;
 import io.filereplication.disk.Names;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.RecoveryReport;
 import io.filereplication.testing.FreePorts;
@@ -183,10 +184,10 @@ class RecoveryTest {
                 FileUtils.deleteFully(log);
                 copy(home.resolve("early"), log);
             }
-            case "snapshot" -> Files.writeString(log.resolve("sm/snapshot.99_999"), "damaged");
+            case "snapshot" -> Files.writeString(log.resolve("sm/snapshot.99_999"), "FRMANIF\ndamaged");
             default -> {
                 FileUtils.deleteFully(log.resolve("sm"));
-                List<Path> segments = Directories.list(log.resolve("current"), "log_*");
+                List<Path> segments = RaftDirectory.list(log.resolve("current"), "log_*");
                 for (Path segment : segments) {
                     String bytes = Files.readString(segment, StandardCharsets.ISO_8859_1);
                     if (bytes.contains("new/file")) {
@@ -210,7 +211,7 @@ class RecoveryTest {
     void entriesAfterTheCommitIndexTakeEffect() throws IOException {
         FileUtils.deleteFully(logOf(home).resolve("sm"));
         FileUtils.deleteFully(home.resolve("n1/files").resolve(Names.OWN));
-        for (Path segment : Directories.list(logOf(home).resolve("current"), "log_*")) {
+        for (Path segment : RaftDirectory.list(logOf(home).resolve("current"), "log_*")) {
             String bytes = Files.readString(segment, StandardCharsets.ISO_8859_1);
             for (int end = bytes.indexOf("new/file"); end > 0 && !has("new/file", segment, bytes, end); ) {
                 end++;
@@ -243,7 +244,7 @@ class RecoveryTest {
     @Test
     void aNewerFormatAndWrongDirectoriesAreRejected() throws IOException {
         byte[] snapshot = Files.readAllBytes(
-                Directories.list(logOf(home).resolve("sm"), "snapshot.*[0-9]").get(0));
+                RaftDirectory.list(logOf(home).resolve("sm"), "snapshot.*[0-9]").get(0));
         int format = new String(snapshot, StandardCharsets.ISO_8859_1).indexOf("\0\0\0" + (char) LogEntries.FORMAT);
         int end = snapshot.length - Sha256.BYTES;
         ByteBuffer.wrap(snapshot).putInt(format, LogEntries.FORMAT + 1);
@@ -278,7 +279,8 @@ class RecoveryTest {
             assertThat(manifestIn(logOf(home)).page(null, 10)).isEqualTo(acknowledged);
             assertThat(logOf(home).resolve("current/raft-meta")).exists();
             if (!isOld) {
-                Path aside = Directories.list(logOf(home), "before-recovery-*").get(0);
+                Path aside =
+                        RaftDirectory.list(logOf(home), "before-recovery-*").get(0);
                 assertThat(manifestIn(aside).appliedIndex()).isEqualTo(old.lastIndex());
             }
             members.add(now.members().size());
@@ -312,7 +314,7 @@ class RecoveryTest {
         for (int steps = 1; crashesAfter(steps) && !isRecovered(); steps++) {
             Path oldLog = n1().recover().oldLog().orElseThrow();
 
-            assertThat(Directories.list(logOf(home), "before-recovery-*")).containsExactly(oldLog);
+            assertThat(RaftDirectory.list(logOf(home), "before-recovery-*")).containsExactly(oldLog);
             assertThat(manifestIn(oldLog).appliedIndex()).isEqualTo(lastIndex);
             FileUtils.deleteFully(home.resolve("n1"));
             copy(original.resolve("n1"), home.resolve("n1"));
@@ -321,7 +323,7 @@ class RecoveryTest {
 
     private boolean isRecovered() throws IOException {
         return Files.exists(logOf(home).resolve("current/raft-meta"))
-                && Directories.list(logOf(home).resolve("current"), "log_*").isEmpty();
+                && RaftDirectory.list(logOf(home).resolve("current"), "log_*").isEmpty();
     }
 
     @Test
@@ -336,7 +338,7 @@ class RecoveryTest {
                     .hasMessageContainingAll("Cannot recover " + logOf(home), "The old log is unchanged", "free space");
         }
         assertThat(staged).doesNotExist();
-        assertThat(Directories.list(logOf(home), "before-recovery-*")).isEmpty();
+        assertThat(RaftDirectory.list(logOf(home), "before-recovery-*")).isEmpty();
         assertThat(n1().previewRecovery().history()).isEqualTo(old.history());
     }
 
@@ -411,7 +413,7 @@ class RecoveryTest {
     }
 
     private static void delete(Path directory, String glob) throws IOException {
-        for (Path file : Directories.list(directory, glob)) {
+        for (Path file : RaftDirectory.list(directory, glob)) {
             Files.delete(file);
         }
     }

@@ -24,6 +24,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -62,6 +63,7 @@ public final class WriteQuorum {
 
     private final NodeId self;
     private final Membership membership;
+    private volatile Supplier<CompletableFuture<?>> start = () -> CompletableFuture.completedFuture(null);
     private final ManifestView manifest;
     private final Peers peers;
     private final PeerResolver order;
@@ -222,7 +224,25 @@ public final class WriteQuorum {
         return hold(files, copies, true, true);
     }
 
+    /** Delays each later call until {@code ready} completes, by at most {@code timeout}. Without members, a call would fail at once. */
+    public void awaitFirst(CompletableFuture<?> ready, Duration timeout) {
+        start = () -> {
+            CompletableFuture<Boolean> waited = ready.handle((value, failure) -> true);
+            if (!waited.isDone()) {
+                scheduler.schedule(timeout, () -> waited.complete(false));
+            }
+            return waited;
+        };
+    }
+
     private CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere, boolean isBulk) {
+        CompletableFuture<?> started = start.get();
+        return started.isDone()
+                ? holdNow(files, copies, isHere, isBulk)
+                : started.thenComposeAsync(ready -> holdNow(files, copies, isHere, isBulk), scheduler::executeSoon);
+    }
+
+    private CompletableFuture<Long> holdNow(List<FileToHold> files, int copies, boolean isHere, boolean isBulk) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();

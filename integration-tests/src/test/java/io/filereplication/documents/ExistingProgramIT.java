@@ -1,0 +1,304 @@
+package io.filereplication.documents;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.util.NetUtils;
+import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A Ratis program that has a log and snapshots gets the first snippet of embedding.md, correctly and with its likely mistakes. */
+@Timeout(300)
+class ExistingProgramIT {
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+    private static final UnaryOperator<String> TAKE_OVER = text -> text.replace("addGroupBeside", "addGroup");
+    private static final String[] TWO_WAYS = {"addGroupBeside", "withManifest"};
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private final List<ExistingProgram> made = new ArrayList<>();
+
+    @AfterEach
+    void stop() throws IOException {
+        for (ExistingProgram each : made) {
+            each.close();
+        }
+    }
+
+    private ExistingProgram member(String name) throws IOException {
+        made.add(new ExistingProgram(name, directory));
+        return made.get(made.size() - 1);
+    }
+
+    private RaftGroup group(ExistingProgram... members) {
+        return RaftGroup.valueOf(id, Stream.of(members).map(each -> each.peer).toList());
+    }
+
+    private static RaftClient client(RaftGroup group) {
+        return RaftClient.newBuilder()
+                .setRaftGroup(group)
+                .setProperties(new RaftProperties())
+                .setRetryPolicy(
+                        RetryPolicies.retryUpToMaximumCountWithFixedSleep(400, TimeDuration.ONE_SECOND.multiply(0.2)))
+                .build();
+    }
+
+    private static long increment(RaftGroup group) throws IOException {
+        try (RaftClient client = client(group)) {
+            return Long.parseLong(client.io()
+                    .send(Message.valueOf("increment"))
+                    .getMessage()
+                    .getContent()
+                    .toStringUtf8());
+        }
+    }
+
+    private static void setMembers(RaftGroup now, List<RaftPeer> voters, List<RaftPeer> listeners) throws IOException {
+        try (RaftClient client = client(now)) {
+            assertThat(client.admin().setConfiguration(voters, listeners).isSuccess())
+                    .isTrue();
+        }
+    }
+
+    private void put(ExistingProgram member, String path) throws Exception {
+        member.files()
+                .files()
+                .put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+    }
+
+    private static void awaitFile(ExistingProgram member, String path) {
+        await().atMost(TIMEOUT)
+                .untilAsserted(
+                        () -> assertThat(member.directory.resolve("files").resolve(path))
+                                .hasContent(path));
+    }
+
+    private static void awaitProblem(ExistingProgram member, String words) {
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(member.files().raftProblem())
+                        .hasValueSatisfying(
+                                problem -> assertThat(problem.sentence()).contains(words)));
+    }
+
+    @Test
+    void getsFilesByARollingRestartAndKeepsThemThroughRestartsAndNewMembers() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        ExistingProgram n3 = member("n3");
+        List<ExistingProgram> first = List.of(n1, n2, n3);
+        RaftGroup group = group(n1, n2, n3);
+        for (ExistingProgram each : first) {
+            each.startWithoutPlugin(group);
+        }
+        assertThat(increment(group)).isEqualTo(1);
+        await().atMost(TIMEOUT).until(() -> first.stream().allMatch(each -> each.count() == 1));
+
+        for (ExistingProgram each : first) {
+            each.close();
+            assertThat(each.raft().resolve(id.getUuid() + "/sm")).isNotEmptyDirectory();
+            each.start(group);
+            if (each == n1) {
+                awaitProblem(n1, "until a majority of the voters has the plugin");
+            } else {
+                put(each, "a");
+            }
+        }
+        awaitFile(n1, "a");
+        awaitFile(n3, "a");
+        assertThat(increment(group)).isEqualTo(2);
+
+        // A majority is enough from now on.
+        stop();
+        n1.start(group);
+        n2.start(group);
+        put(n2, "b");
+        n3.start(group);
+        awaitFile(n3, "b");
+
+        ExistingProgram n4 = member("n4");
+        n4.start(group());
+        setMembers(group, List.of(n1.peer, n2.peer, n3.peer, n4.peer), List.of());
+        awaitProblem(n4, "changeMembers().add");
+        n4.close();
+        n4.start(group());
+        Snippets.run(
+                ExistingProgram.snippet(1),
+                Map.of("plugin", n1.plugin(), "group", group, "peer3", n4.peer, "peer2", n2.peer),
+                List.of(),
+                directory.resolve("classes"));
+        n2.close();
+        setMembers(group(n1, n3, n4), List.of(n1.peer, n3.peer, n4.peer), List.of());
+        awaitFile(n4, "a");
+        put(n4, "c");
+        awaitFile(n1, "c");
+
+        assertThat(n4.files().peers(RaftPeerRole.FOLLOWER)).containsExactlyInAnyOrder(n1.peer, n3.peer, n4.peer);
+        assertThat(n4.files().id()).isEqualTo(n1.files().id()).isNotEqualTo(id);
+        assertThat(increment(group(n1, n3, n4))).isEqualTo(3);
+    }
+
+    @Test
+    void membersThatStopBeforeTheFirstElectionStillGetFilesAndSoDoesAListener() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        ExistingProgram n3 = member("n3");
+        RaftPeer listener = RaftPeer.newBuilder(n3.peer)
+                .setStartupRole(RaftPeerRole.LISTENER)
+                .build();
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer, n2.peer, listener);
+        n2.startWithoutPlugin(group);
+        n1.start(group);
+        Path ofFiles = n1.raft().resolve(n1.files().id().getUuid().toString());
+        // With this port, n2 seems to have the plugin.
+        try (ServerSocket dataStream = new ServerSocket()) {
+            dataStream.bind(NetUtils.createSocketAddr(n2.peer.getDataStreamAddress()));
+            await().atMost(TIMEOUT).until(() -> Files.exists(ofFiles.resolve("current/raft-meta")));
+        }
+        stop();
+
+        // Ratis alone would start the stored group without members, and n2 needs the vote of n1.
+        n1.start(group);
+        n2.start(group);
+        put(n1, "a");
+        n3.start(group);
+
+        awaitFile(n3, "a");
+        assertThat(n1.files().peers(RaftPeerRole.LISTENER)).containsExactly(listener);
+    }
+
+    /** Otherwise two new members would begin a second history without the files. */
+    @Test
+    void newMembersWaitForTheOnlyMemberThatHasTheFiles() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        ExistingProgram n3 = member("n3");
+        n1.start(group(n1));
+        put(n1, "a");
+        n2.startWithoutPlugin(group());
+        setMembers(group(n1), List.of(n1.peer, n2.peer), List.of());
+        n3.startWithoutPlugin(group());
+        setMembers(group(n1, n2), List.of(n1.peer, n2.peer, n3.peer), List.of());
+        RaftGroup group = group(n1, n2, n3);
+        increment(group);
+        await().atMost(TIMEOUT).until(() -> n2.count() == 1 && n3.count() == 1);
+        stop();
+
+        n2.start(group);
+        n3.start(group);
+        awaitProblem(n2, "a reply of n1");
+        awaitProblem(n3, "a reply of n1");
+        n1.start(group);
+        n1.files().changeMembers().add(n2.peer, TIMEOUT);
+
+        awaitFile(n2, "a");
+    }
+
+    @Test
+    void itsOwnGroupIsNeverTakenOver() throws Exception {
+        ExistingProgram n1 = member("n1");
+        RaftGroup group = group(n1);
+        n1.startWithoutPlugin(group);
+        increment(group);
+        n1.close();
+        Map<Path, Integer> before = n1.stored();
+        FileReplicationNode.Builder node = FileReplicationNode.newBuilder()
+                .setPeer(n1.peer)
+                .setGroup(group)
+                .setRaftDirectory(n1.raft())
+                .setStorageRoot(Files.createDirectory(n1.directory.resolve("files")))
+                .setSecrets(ClusterSecrets.fromFile(n1.directory.resolve("secret")));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> n1.start(group, TAKE_OVER))
+                .withMessageContainingAll(TWO_WAYS)
+                .withMessageContaining("log entry 1 in current/log_");
+        assertThatIllegalArgumentException().isThrownBy(node::build).withMessageContainingAll(TWO_WAYS);
+        assertThatThrownBy(node::recover).hasMessageContaining("another state machine");
+        node.setGroup(RaftGroup.valueOf(RaftGroupId.randomId(), n1.peer));
+        assertThatIllegalArgumentException().isThrownBy(node::build).withMessageContaining("of its own");
+        assertThat(n1.directory.resolve("files")).isEmptyDirectory();
+        assertThatThrownBy(() -> n1.start(group, text -> text.replace("groupId -> stateMachine", "")))
+                .hasStackTraceContaining("plugin.registry(id -> yours)");
+        assertThatIllegalStateException()
+                .isThrownBy(() -> n1.start(
+                        group,
+                        text -> text.replace("data/files", "data/other")
+                                .replace(
+                                        "setStateMachineRegistry(plugin.registry(groupId ->",
+                                        "setStateMachine(plugin.wrap(group.getGroupId(),")))
+                .withMessageContaining("not wrap");
+        assertThat(n1.stored()).isEqualTo(before);
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> n1.start(group, ExistingProgramIT::withoutRegistry))
+                .withMessageContaining("does not use the plugin's registry");
+        n1.startWithoutPlugin(group);
+        assertThat(increment(group)).isEqualTo(2);
+    }
+
+    private static String withoutRegistry(String text) {
+        return text.replace(
+                "setStateMachineRegistry(plugin.registry(groupId -> stateMachine))", "setStateMachine(stateMachine)");
+    }
+
+    @Test
+    void aNewGroupThatWasTakenOverRejectsTheFirstEntryWithTheTwoWays() throws Exception {
+        ExistingProgram n1 = member("n1");
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> n1.start(group(n1), text -> withoutRegistry(TAKE_OVER.apply(text))))
+                .withMessageContaining("addGroupBeside");
+
+        n1.start(group(n1), TAKE_OVER);
+
+        assertThatThrownBy(() -> increment(group(n1))).hasMessageContainingAll(TWO_WAYS);
+    }
+
+    @Test
+    void aNewMemberThatWasTakenOverNeitherSkipsNorAddsAnEntry() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        RaftGroup group = group(n1, n2);
+        // The program's own member must lead.
+        RaftGroup preferring = RaftGroup.valueOf(
+                id, RaftPeer.newBuilder(n1.peer).setPriority(1).build(), n2.peer);
+        n1.startWithoutPlugin(preferring);
+        n2.start(preferring, TAKE_OVER);
+        await().atMost(TIMEOUT).until(() -> n2.files().manifest().appliedIndex() >= 0);
+
+        assertThat(increment(group)).isEqualTo(1);
+
+        await().atMost(TIMEOUT).until(() -> n2.files().manifest().stopped() != null);
+        assertThat(n2.files().manifest().stopped().sentence()).contains(TWO_WAYS);
+        assertThat(increment(group)).isEqualTo(2);
+    }
+}

@@ -1,0 +1,324 @@
+package io.filereplication.plugin;
+
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Reasons;
+import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.stream.AddressBook;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.LogInfoProto;
+import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupInfoReply;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.ProtoUtils;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Adds the file group beside a group of the application to the server. Once the file group has a log, the server finds it on the disk at
+ * each start, and this class has nothing to do.
+ *
+ * <p>Until then, this node polls the voters of the application's group, and {@link #decide} chooses the initial members. A silent voter
+ * may have the only log of the file group, so a bootstrap awaits it without a timeout.
+ *
+ * <p>Thread-safe. One worker polls. Other threads only read {@link #problem}.
+ */
+final class GroupBeside {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupBeside.class);
+    private static final Duration START_INTERVAL = Duration.ofMillis(100);
+    private static final Duration INTERVAL = Duration.ofSeconds(1);
+    /** A shorter wait is part of every first start, and is not logged. */
+    private static final Duration USUAL_WAIT = Duration.ofSeconds(10);
+
+    private static final String HIDDEN = ".without-log";
+
+    private final RaftGroupId ofApplication;
+    private final RaftGroupId id;
+    private final GroupContext context;
+    private final Scheduler time;
+    private volatile Optional<String> problem = Optional.empty();
+
+    /** The reply of a voter of the application's group about the file group. */
+    sealed interface Reply {
+        /** The voter does not serve the file group, or knows no members of it. */
+        record Absent() implements Reply {}
+
+        /** The voter does not serve the file group, and nothing listens at its data stream address. */
+        record WithoutPlugin() implements Reply {}
+
+        /** The voter has initial members, but knows no committed entry. */
+        record Bootstrapping(List<RaftPeer> members) implements Reply {}
+
+        record Established() implements Reply {}
+
+        record Silent(String reason) implements Reply {}
+    }
+
+    sealed interface Decision {
+        record Start(List<RaftPeer> members) implements Decision {}
+
+        record Wait(String reason) implements Decision {}
+    }
+
+    GroupBeside(RaftGroupId ofApplication, GroupContext context) {
+        this.ofApplication = ofApplication;
+        this.id = context.settings().group();
+        this.context = context;
+        this.time = context.newScheduler("beside", 1);
+    }
+
+    /** The id of the file group beside {@code ofApplication}. Stored directories have this name, so the function must never change. */
+    static RaftGroupId idOf(RaftGroupId ofApplication) {
+        return RaftGroupId.valueOf(UUID.nameUUIDFromBytes(
+                ("files beside " + ofApplication.getUuid()).getBytes(StandardCharsets.US_ASCII)));
+    }
+
+    /**
+     * Renames the group's Raft directory if it has no log entry yet. Ratis would start such a group without members, and it could never
+     * elect a leader. The directory may have a vote, so it must not be deleted. Call this before the server is built.
+     */
+    static void hideIfEmpty(RaftGroupId id, RaftProperties properties) throws IOException {
+        for (Path directory : NodeChecks.raftDirectories(properties, id)) {
+            if (Files.isDirectory(directory)
+                    && !Files.exists(directory.resolve("current/raft-meta.conf"))
+                    && RaftDirectory.examine(directory, properties).isEmpty()) {
+                DurableFiles.LOCAL.move(directory, hidden(directory));
+            }
+        }
+    }
+
+    /** Reverts {@link #hideIfEmpty}. */
+    static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
+        for (Path directory : NodeChecks.raftDirectories(properties, id)) {
+            if (Files.isDirectory(hidden(directory)) && !Files.exists(directory)) {
+                DurableFiles.LOCAL.move(hidden(directory), directory);
+            }
+        }
+    }
+
+    private static Path hidden(Path directory) {
+        return directory.resolveSibling(directory.getFileName() + HIDDEN);
+    }
+
+    /** The reason why this node is not in the file group yet, with the way out. */
+    Optional<String> problem() {
+        return problem;
+    }
+
+    /** Call this once, when the plugin was started with its server. Never blocks. */
+    void start() {
+        context.log().info(LOG, "has the files beside {}", ofApplication);
+        long startNanos = time.nanoTime();
+        time.executeSoon(() -> poll(startNanos, ""));
+    }
+
+    private void poll(long startNanos, String logged) {
+        try {
+            problem = step();
+        } catch (IOException | RuntimeException e) {
+            // The state machine cannot be initialized twice.
+            problem = Optional.of("The server cannot add the file group: " + Reasons.ofRoot(e)
+                    + ". Remove the cause, and restart this node");
+            context.log().error(LOG, "{}", problem.get(), e);
+            return;
+        }
+        if (problem.isEmpty()) {
+            return;
+        }
+        boolean isUnusual = time.nanoTime() - startNanos > USUAL_WAIT.toNanos();
+        String reason = isUnusual ? problem.get() : logged;
+        if (!reason.equals(logged)) {
+            context.log().warn(LOG, "{}", reason);
+        }
+        time.executeAfter(isUnusual ? INTERVAL : START_INTERVAL, () -> poll(startNanos, reason));
+    }
+
+    /** Adds the group to the server if its members can be decided. Returns the reason to poll again. */
+    private Optional<String> step() throws IOException {
+        RaftServer server = context.server().started();
+        if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
+            return Optional.of("The Raft server does not run");
+        }
+        if (context.division() == null) {
+            Decision decision = decide(server.getId());
+            if (decision instanceof Decision.Wait wait) {
+                return Optional.of("The files beside " + ofApplication + " wait " + wait.reason());
+            }
+            add(server, ((Decision.Start) decision).members());
+        }
+        RaftServer.Division division = context.division();
+        return division != null && !division.getRaftConf().getCurrentPeers().isEmpty()
+                ? Optional.empty()
+                : Optional.of("The files beside " + ofApplication + " wait for their leader. If this node is new, call"
+                        + " plugin.group(id).changeMembers().add(peer, timeout) on another member");
+    }
+
+    private Decision decide(RaftPeerId self) {
+        RaftServer.Division own = context.server().division(ofApplication);
+        if (own == null) {
+            return new Decision.Wait("until the server has that group: give its id to addGroupBeside");
+        }
+        RaftConfiguration configuration = own.getRaftConf();
+        if (!isCurrent(own, configuration)
+                || configuration.getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) == null) {
+            return new Decision.Wait("until that group has a leader, and this node is its member");
+        }
+        AddressBook addresses = AddressBook.in(context.node().parameters());
+        List<RaftPeer> members = new ArrayList<>();
+        for (RaftPeer member :
+                withRoles(configuration.getCurrentPeers(), configuration.getCurrentPeers(RaftPeerRole.LISTENER))) {
+            // A configuration that is older than the plugin has no data stream addresses.
+            String address = addresses.addressOf(context.settings().addresses().stream()
+                    .filter(moved -> moved.getId().equals(member.getId()))
+                    .findFirst()
+                    .orElse(member));
+            members.add(
+                    address == null
+                            ? member
+                            : RaftPeer.newBuilder(member)
+                                    .setDataStreamAddress(address)
+                                    .build());
+        }
+        Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
+        for (RaftPeer member : members) {
+            if (!member.getId().equals(self) && !RaftIds.isListener(member)) {
+                replies.put(member.getId(), request(member));
+            }
+        }
+        return decide(self, members, replies);
+    }
+
+    /** Returns true if the log has reached the present leader's term, and no change of members is under way. */
+    private static boolean isCurrent(RaftServer.Division division, RaftConfiguration configuration) {
+        if (division.getInfo().getLeaderId() == null
+                || !configuration.getPreviousPeers().isEmpty()) {
+            return false;
+        }
+        try {
+            TermIndex last = division.getRaftLog().getLastEntryTermIndex();
+            TermIndex reached = last != null ? last : division.getStateMachine().getLastAppliedTermIndex();
+            return reached != null && reached.getTerm() == division.getInfo().getCurrentTerm();
+        } catch (IllegalStateException | IllegalArgumentException e) {
+            LOG.debug("The log of {} is closed", division.getMemberId(), e);
+            return false;
+        }
+    }
+
+    /**
+     * Chooses the members with which this node starts the file group.
+     *
+     * @param members those of the application's group, with this node
+     * @param replies those of its other voters
+     */
+    static Decision decide(RaftPeerId self, List<RaftPeer> members, Map<RaftPeerId, Reply> replies) {
+        if (replies.containsValue(new Reply.Established())) {
+            // Without members, this node cannot campaign. Ratis takes the role of a listener from this list.
+            return new Decision.Start(members.stream()
+                    .filter(peer -> peer.getId().equals(self) && RaftIds.isListener(peer))
+                    .toList());
+        }
+        for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
+            if (reply.getValue() instanceof Reply.Bootstrapping first) {
+                return first.members().stream().anyMatch(peer -> peer.getId().equals(self))
+                        ? new Decision.Start(first.members())
+                        : new Decision.Wait("for a leader, because " + reply.getKey()
+                                + " has begun them with former members: start those with the plugin, or restart "
+                                + reply.getKey());
+            }
+        }
+        for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
+            if (reply.getValue() instanceof Reply.Silent silent) {
+                return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("
+                        + silent.reason() + "): start that member, or remove it from that group");
+            }
+        }
+        // Each failed election would put a stack trace into the log of the members without the plugin.
+        List<RaftPeerId> without = replies.keySet().stream()
+                .filter(voter -> replies.get(voter) instanceof Reply.WithoutPlugin)
+                .toList();
+        long voters = members.stream().filter(peer -> !RaftIds.isListener(peer)).count();
+        return 2L * without.size() < voters
+                ? new Decision.Start(members)
+                : new Decision.Wait("until a majority of the voters has the plugin. Nothing listens at the data stream"
+                        + " addresses of " + without);
+    }
+
+    private Reply request(RaftPeer voter) {
+        GroupInfoReply info;
+        try {
+            info = RatisGroup.info(context, voter);
+        } catch (GroupMismatchException e) {
+            return hasDataStream(voter) ? new Reply.Absent() : new Reply.WithoutPlugin();
+        } catch (IOException | RuntimeException e) {
+            return new Reply.Silent(RatisGroup.rootCause(e));
+        }
+        LogInfoProto log = info.getLogInfoProto();
+        if (log.hasCommitted() || log.hasLastSnapshot()) {
+            return new Reply.Established();
+        }
+        RaftConfigurationProto members = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
+        return members.getPeersCount() == 0
+                ? new Reply.Absent()
+                : new Reply.Bootstrapping(withRoles(
+                        ProtoUtils.toRaftPeers(members.getPeersList()),
+                        ProtoUtils.toRaftPeers(members.getListenersList())));
+    }
+
+    private static boolean hasDataStream(RaftPeer voter) {
+        try {
+            NodeChecks.dataStreamAddress(voter.getId(), voter.getDataStreamAddress());
+            RatisGroup.probe(voter.getDataStreamAddress());
+            return true;
+        } catch (IOException | IllegalArgumentException e) {
+            LOG.debug("{} has no data stream", voter, e);
+            return false;
+        }
+    }
+
+    /** In a configuration, the list decides on the role of a peer. In a {@code RaftGroup}, its startup role does. */
+    private static List<RaftPeer> withRoles(Collection<RaftPeer> voters, Collection<RaftPeer> listeners) {
+        List<RaftPeer> all = new ArrayList<>();
+        voters.forEach(peer -> all.add(withRole(peer, RaftPeerRole.FOLLOWER)));
+        listeners.forEach(peer -> all.add(withRole(peer, RaftPeerRole.LISTENER)));
+        return all;
+    }
+
+    private static RaftPeer withRole(RaftPeer peer, RaftPeerRole role) {
+        return RaftPeer.newBuilder(peer).setStartupRole(role).build();
+    }
+
+    private void add(RaftServer server, List<RaftPeer> members) throws IOException {
+        unhide(id, context.node().properties());
+        RaftClientReply reply = server.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false));
+        if (!reply.isSuccess()) {
+            throw new IOException(reply.getException());
+        }
+    }
+}

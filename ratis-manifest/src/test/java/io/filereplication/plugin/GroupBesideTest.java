@@ -1,0 +1,59 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.plugin.GroupBeside.Decision;
+import io.filereplication.plugin.GroupBeside.Reply;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Test;
+
+/** The members with which n1 starts the file group. {@code ExistingProgramIT} has real servers. */
+class GroupBesideTest {
+    private static final RaftPeer N1 = RaftPeer.newBuilder().setId("n1").build();
+    private static final RaftPeer N2 = RaftPeer.newBuilder().setId("n2").build();
+    private static final RaftPeer N3 = RaftPeer.newBuilder().setId("n3").build();
+    private static final Reply SILENT = new Reply.Silent("refused");
+
+    private static Decision decide(Reply ofN2, Reply ofN3) {
+        return GroupBeside.decide(N1.getId(), List.of(N1, N2, N3), Map.of(N2.getId(), ofN2, N3.getId(), ofN3));
+    }
+
+    @Test
+    void theIdOfTheFileGroupNeverChanges() {
+        assertThat(GroupBeside.idOf(RaftGroupId.valueOf(new UUID(1, 1))).getUuid())
+                .hasToString("8b9bd708-666c-3b22-a43f-2726e1fe7062");
+    }
+
+    @Test
+    void bootstrapsOnlyIfEveryVoterHasNoFileGroup() {
+        assertThat(decide(new Reply.Absent(), new Reply.Absent())).isEqualTo(new Decision.Start(List.of(N1, N2, N3)));
+        assertThat(decide(new Reply.Absent(), SILENT))
+                .isInstanceOfSatisfying(
+                        Decision.Wait.class, wait -> assertThat(wait.reason()).contains("n3", "refused"));
+    }
+
+    @Test
+    void bootstrapsOnlyIfAMajorityHasThePlugin() {
+        assertThat(decide(new Reply.Absent(), new Reply.WithoutPlugin())).isInstanceOf(Decision.Start.class);
+        assertThat(decide(new Reply.WithoutPlugin(), new Reply.WithoutPlugin())).isInstanceOf(Decision.Wait.class);
+    }
+
+    @Test
+    void takesPartInABootstrapThatListsIt() {
+        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2)), SILENT))
+                .isEqualTo(new Decision.Start(List.of(N1, N2)));
+        assertThat(decide(new Reply.Bootstrapping(List.of(N2, N3)), new Reply.Absent()))
+                .isInstanceOf(Decision.Wait.class);
+    }
+
+    /** Two members that have lost their disks must not elect each other. */
+    @Test
+    void neverCampaignsOnceTheFileGroupHasCommittedAnEntry() {
+        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2, N3)), new Reply.Established()))
+                .isEqualTo(new Decision.Start(List.of()));
+    }
+}
