@@ -18,7 +18,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
@@ -39,7 +38,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(300)
 class ExistingProgramIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
-    private static final UnaryOperator<String> TAKE_OVER = text -> text.replace("addGroupBeside", "addGroup");
     private static final String[] TWO_WAYS = {"addGroupBeside", "withManifest"};
 
     @TempDir
@@ -239,7 +237,7 @@ class ExistingProgramIT {
                 .setSecrets(ClusterSecrets.fromFile(n1.directory.resolve("secret")));
 
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> n1.start(group, TAKE_OVER))
+                .isThrownBy(() -> n1.start(group, ExistingProgramIT::takeOver))
                 .withMessageContainingAll(TWO_WAYS)
                 .withMessageContaining("log entry 1 in current/log_");
         assertThatIllegalArgumentException().isThrownBy(node::build).withMessageContainingAll(TWO_WAYS);
@@ -247,15 +245,15 @@ class ExistingProgramIT {
         node.setGroup(RaftGroup.valueOf(RaftGroupId.randomId(), n1.peer));
         assertThatIllegalArgumentException().isThrownBy(node::build).withMessageContaining("of its own");
         assertThat(n1.directory.resolve("files")).isEmptyDirectory();
-        assertThatThrownBy(() -> n1.start(group, text -> text.replace("groupId -> stateMachine", "")))
+        assertThatThrownBy(
+                        () -> n1.start(group, text -> withMachine(text, "setStateMachineRegistry(plugin.registry())")))
                 .hasStackTraceContaining("plugin.registry(id -> yours)");
         assertThatIllegalStateException()
                 .isThrownBy(() -> n1.start(
                         group,
-                        text -> text.replace("data/files", "data/other")
-                                .replace(
-                                        "setStateMachineRegistry(plugin.registry(groupId ->",
-                                        "setStateMachine(plugin.wrap(group.getGroupId(),")))
+                        text -> withMachine(
+                                text.replace("data/files", "data/other"),
+                                "setStateMachine(plugin.wrap(group.getGroupId(), stateMachine))")))
                 .withMessageContaining("not wrap");
         assertThat(n1.stored()).isEqualTo(before);
 
@@ -266,19 +264,26 @@ class ExistingProgramIT {
         assertThat(increment(group)).isEqualTo(2);
     }
 
+    private static String takeOver(String text) {
+        return text.replace("addGroupBeside", "addGroup");
+    }
+
     private static String withoutRegistry(String text) {
-        return text.replace(
-                "setStateMachineRegistry(plugin.registry(groupId -> stateMachine))", "setStateMachine(stateMachine)");
+        return withMachine(text, "setStateMachine(stateMachine)");
+    }
+
+    private static String withMachine(String text, String call) {
+        return text.replaceFirst("(?s)setStateMachineRegistry\\(.*? : null\\)\\)", call);
     }
 
     @Test
     void aNewGroupThatWasTakenOverRejectsTheFirstEntryWithTheTwoWays() throws Exception {
         ExistingProgram n1 = member("n1");
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> n1.start(group(n1), text -> withoutRegistry(TAKE_OVER.apply(text))))
+                .isThrownBy(() -> n1.start(group(n1), text -> withoutRegistry(takeOver(text))))
                 .withMessageContaining("addGroupBeside");
 
-        n1.start(group(n1), TAKE_OVER);
+        n1.start(group(n1), ExistingProgramIT::takeOver);
 
         assertThatThrownBy(() -> increment(group(n1))).hasMessageContainingAll(TWO_WAYS);
     }
@@ -292,7 +297,7 @@ class ExistingProgramIT {
         RaftGroup preferring = RaftGroup.valueOf(
                 id, RaftPeer.newBuilder(n1.peer).setPriority(1).build(), n2.peer);
         n1.startWithoutPlugin(preferring);
-        n2.start(preferring, TAKE_OVER);
+        n2.start(preferring, ExistingProgramIT::takeOver);
         await().atMost(TIMEOUT).until(() -> n2.files().manifest().appliedIndex() >= 0);
 
         assertThat(increment(group)).isEqualTo(1);
@@ -300,5 +305,25 @@ class ExistingProgramIT {
         await().atMost(TIMEOUT).until(() -> n2.files().manifest().stopped() != null);
         assertThat(n2.files().manifest().stopped().sentence()).contains(TWO_WAYS);
         assertThat(increment(group)).isEqualTo(2);
+        n2.close();
+        assertThat(n2.raft().resolve(id.getUuid() + "/sm")).isEmptyDirectory();
+    }
+
+    @Test
+    void aMemberThatHasSeenTheFileGroupNeverBeginsAnother() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        n1.start(group(n1));
+        put(n1, "a");
+        n2.start(group());
+        setMembers(group(n1), List.of(n1.peer, n2.peer), List.of());
+        awaitProblem(n2, "changeMembers().add");
+        setMembers(group(n1, n2), List.of(n2.peer), List.of());
+        increment(group(n2));
+        stop();
+
+        n2.start(group(n2));
+
+        awaitProblem(n2, "changeMembers().add");
     }
 }

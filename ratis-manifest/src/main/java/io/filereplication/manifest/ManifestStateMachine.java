@@ -76,10 +76,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
 
-    private static final String FOREIGN =
-            " is from another state machine, which the other members run in this group. " + RaftDirectory.TWO_WAYS;
+    private static final String FOREIGN = " is from another state machine, which the other members run in this group. "
+            + RaftDirectory.TWO_WAYS + ". Move the storage root of this member away first";
     private static final String ONLY_FILES =
-            ". This group has only files, because the plugin was given its id. " + RaftDirectory.TWO_WAYS;
+            ". This group has only files, because the plugin was given its id. " + RaftDirectory.TWO_WAYS
+                    + ". If you need none of this group's files, first move its Raft directory and its storage root away on every member";
 
     private final Manifest manifest;
     private final StateMachineObserver observer;
@@ -93,6 +94,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
+    /** True after an entry of another state machine, which would later load a snapshot in this directory as its own. */
+    private volatile boolean isForeign;
 
     private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
 
@@ -313,6 +316,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         boolean wasStopped = manifest.stopped() != null;
         ByteString bytes = entry.getStateMachineLogEntry().getLogData();
         if (!wasStopped && !LogEntries.isEntry(bytes)) {
+            isForeign = true;
             manifest.stopBefore(new StoppedBefore(entry.getIndex(), LogEntries.FORMAT + 1, "the entry" + FOREIGN));
         }
         ApplyOutcome outcome = manifest.apply(entry.getIndex(), bytes);
@@ -361,6 +365,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
         boolean possible = getLifeCycleState() == LifeCycle.State.RUNNING
+                && !isForeign
                 && manifest.isSettled()
                 && manifest.appliedIndex() >= 0
                 && applied.getIndex() == manifest.appliedIndex();

@@ -57,6 +57,8 @@ final class GroupBeside {
     private static final Duration USUAL_WAIT = Duration.ofSeconds(10);
 
     private static final String HIDDEN = ".without-log";
+    /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
+    private static final String ESTABLISHED = "established";
 
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
@@ -176,7 +178,8 @@ final class GroupBeside {
         return division != null && !division.getRaftConf().getCurrentPeers().isEmpty()
                 ? Optional.empty()
                 : Optional.of("The files beside " + ofApplication + " wait for their leader. If this node is new, call"
-                        + " plugin.group(id).changeMembers().add(peer, timeout) on another member");
+                        + " plugin.group(id).changeMembers().add(peer, timeout) on a member that has them."
+                        + " If those members are down, start them");
     }
 
     private Decision decide(RaftPeerId self) {
@@ -206,6 +209,10 @@ final class GroupBeside {
                                     .build());
         }
         Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
+        if (NodeChecks.raftDirectories(context.node().properties(), id).stream()
+                .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
+            return decide(self, members, Map.of(self, new Reply.Established()));
+        }
         for (RaftPeer member : members) {
             if (!member.getId().equals(self) && !RaftIds.isListener(member)) {
                 replies.put(member.getId(), request(member));
@@ -319,6 +326,14 @@ final class GroupBeside {
                 ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false));
         if (!reply.isSuccess()) {
             throw new IOException(reply.getException());
+        }
+        if (members.stream().allMatch(RaftIds::isListener)) {
+            Path directory = server.getDivision(id)
+                    .getRaftStorage()
+                    .getStorageDir()
+                    .getRoot()
+                    .toPath();
+            DurableFiles.LOCAL.create(directory.resolve(ESTABLISHED));
         }
     }
 }

@@ -337,7 +337,8 @@ final class SetupCheck {
         RaftServer.Division division = division(server, own);
         if (division == null ? !hasRegistry : !registered.containsKey(own)) {
             findings.mistakes.add(
-                    "The server does not use the plugin's registry, so it would give the files beside " + own
+                    "The server does not use the plugin's registry for all groups, so it may give the files beside "
+                            + own
                             + " to your state machine: call setStateMachineRegistry(plugin.registry(id -> yours)) on the"
                             + " RaftServer.Builder");
             return true;
