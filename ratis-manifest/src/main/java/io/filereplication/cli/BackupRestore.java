@@ -69,12 +69,6 @@ final class BackupRestore {
     private long lost;
     private long others;
 
-    /** True if the backup's prefix is the name of a directory without its '/', and no argument says which paths the user means. */
-    private final boolean isAmbiguous;
-
-    /** Files that the backup does not have, and that only the wider meaning of its prefix includes. */
-    private long beside;
-
     BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths, Options options)
             throws CommandFailure {
         this.command = command;
@@ -92,18 +86,6 @@ final class BackupRestore {
                 : paths.named().iterator().next();
         isOneFile = !oldStart.isEmpty() && !RestoredPaths.isDirectory(oldStart);
         newStart = to == null ? "" : newStart(to);
-        isAmbiguous = isPrefixInBackup()
-                && (paths.named().isEmpty()
-                        || !paths.named().stream().allMatch(path -> path.startsWith(backup.prefix())));
-    }
-
-    private boolean isPrefixInBackup() {
-        try {
-            return Files.exists(
-                    backup.directory().resolve(FilePath.of(backup.prefix()).value()));
-        } catch (IllegalArgumentException e) {
-            return false; // for example, the prefix ends with '/'
-        }
     }
 
     private String newStart(String to) throws CommandFailure {
@@ -278,18 +260,6 @@ final class BackupRestore {
         if (!inBackup.startsWith(backup.prefix())) {
             return;
         }
-        if (options.delete() && isAmbiguous && Backup.isBeside(backup.prefix(), inBackup)) {
-            boolean stays = !options.force() && !isInTheWay(inBackup);
-            if (++beside <= MAX_NAMED_OTHERS || options.dryRun()) {
-                streams.err()
-                        .println(present.path() + " is not in the backup, and " + (stays ? "stays" : "is to be deleted")
-                                + ": the backup's prefix '" + backup.prefix() + "' includes it, but '" + backup.prefix()
-                                + "/' would not" + (stays ? ". --force deletes such files" : ""));
-            }
-            if (stays) {
-                return;
-            }
-        }
         others++;
         if (options.delete()) {
             Operation delete = Operation.delete(present.path()).expecting(present.path(), present);
@@ -356,11 +326,6 @@ final class BackupRestore {
     }
 
     private void summarize() throws CommandFailure {
-        if (beside > MAX_NAMED_OTHERS && !options.dryRun()) {
-            streams.err()
-                    .println("Only " + MAX_NAMED_OTHERS + " of the " + beside + " files outside of '" + backup.prefix()
-                            + "/' are named: --dry-run names all");
-        }
         if (others > 0 && (!options.delete() || lost > 0)) {
             streams.err()
                     .println(StoredBackups.count(others) + " that the backup does not have "

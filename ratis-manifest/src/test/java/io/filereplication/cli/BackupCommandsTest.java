@@ -317,28 +317,11 @@ class BackupCommandsTest {
     }
 
     @Test
-    void aPrefixThatNamesADirectoryDeletesBesideItOnlyByForce() throws Exception {
+    void aBackupSaysIfItsPrefixTakesMoreThanADirectory() {
         List.of("shop/a", "shop-archive/a").forEach(path -> put(path, "1"));
-        Path beginning = Files.move(backUp("shop-a"), backups.resolve("aside"));
-        Said written = fr("backup", backups, "--prefix", "shop", "--json").succeeds();
-        String backup = written.json().get(0).get("directory").getAsString();
-        List.of("shop/new", "shop-archive/new").forEach(path -> put(path, "2"));
 
-        Said restored = fr("restore", "--from", backup, "--delete").succeeds();
-
-        assertThat(written.err()).contains("'shop' also takes shop-archive/a");
-        assertThat(restored.err()).contains("shop-archive/new is not in the backup, and stays", "--force");
-        assertThat(paths("shop")).containsExactly("shop-archive/a", "shop-archive/new", "shop/a");
-        for (List<Object> clear : List.of(
-                List.<Object>of(backup, "--force"),
-                List.<Object>of(backup, "shop-archive/"),
-                List.<Object>of(beginning))) {
-            put("shop-archive/new", "2");
-            List<Object> arguments = new ArrayList<>(List.of("restore", "--delete", "--from"));
-            arguments.addAll(clear);
-            fr(arguments.toArray()).succeeds();
-            assertThat(paths("shop")).as("%s", clear).containsExactly("shop-archive/a", "shop/a");
-        }
+        assertThat(fr("backup", backups, "--prefix", "shop").succeeds().err())
+                .contains("'shop' also takes shop-archive/a");
     }
 
     @Test
