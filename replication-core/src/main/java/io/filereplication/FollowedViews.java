@@ -26,10 +26,11 @@ public interface FollowedViews extends AutoCloseable {
 
     /**
      * Returns a lease of the newest view. Waits only while there is no view yet; otherwise it does no I/O. The view may still lack a change
-     * that has just been committed: {@link FileReplication.View#logIndex} tells.
+     * that has just been committed: {@link FileReplication.View#files} tells.
      *
      * @throws StorageException if there is no view yet. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
-     *     names the obstacle. A failure of the disk and a closed node are reported at once
+     *     names the obstacle. A failure of the disk and a closed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
+     *     view is empty only because the directory can have no links to the files
      * @throws IllegalStateException after {@link #close}
      */
     Lease acquire(Duration timeout) throws StorageException, InterruptedException;

@@ -76,7 +76,7 @@ import org.jspecify.annotations.Nullable;
  *       immediately. To test your handling of these, override a method.
  *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has copies of the files.
  *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are delivered, and the
- *       {@linkplain #follow followed views} show it. All callbacks run on the calling thread, so one that blocks also blocks the commit.
+ *       {@linkplain #follow followed views} show it. A commit inside a callback, or while another thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also blocks the commit.
  *   <li>Deleted and replaced files can be opened and restored as long as this object lives.
  *   <li>No state machine receives the bytes of {@link FileChange#attach}.
  * </ul>

@@ -78,7 +78,7 @@ public final class PendingView implements AutoCloseable {
             return null;
         }
         // Before the links are made: if a file is repaired in between, the next view has another fingerprint.
-        long fingerprint = fingerprint(view.files(), files.inodes(view.files()));
+        long fingerprint = fingerprint(view.files(), files.inodes(view.files())) + 2 * view.excluded(); // stays odd
         return fingerprint == unless || poll(directory) != null ? new Made<>(directory, view, fingerprint) : null;
     }
 

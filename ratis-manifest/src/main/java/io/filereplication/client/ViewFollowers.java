@@ -139,6 +139,8 @@ final class ViewFollowers implements ManifestListener {
         private Duration waited = Duration.ZERO;
         private boolean isDeleted;
 
+        /** Guards the next three fields. The apply thread takes this lock, so it is not the object that the application holds. */
+        private final Object monitor = new Object();
         /** True from the start of a pass until the end of the rest that follows it. */
         private boolean isBusy;
         /** True if something has changed since the last pass began. */
@@ -161,7 +163,7 @@ final class ViewFollowers implements ManifestListener {
                 pass();
                 return;
             }
-            synchronized (this) {
+            synchronized (monitor) {
                 isDue = true;
                 if (isBusy) {
                     return;
@@ -174,7 +176,7 @@ final class ViewFollowers implements ManifestListener {
         }
 
         private void passAndRest(Scheduler rests) {
-            synchronized (this) {
+            synchronized (monitor) {
                 isDue = false;
             }
             long begun = rests.nanoTime();
@@ -186,7 +188,7 @@ final class ViewFollowers implements ManifestListener {
         }
 
         private void rested() {
-            synchronized (this) {
+            synchronized (monitor) {
                 isBusy = false;
                 if (!isDue) {
                     return;
@@ -211,8 +213,8 @@ final class ViewFollowers implements ManifestListener {
             } finally {
                 passing.unlock();
             }
-            synchronized (this) {
-                notifyAll();
+            synchronized (monitor) {
+                monitor.notifyAll();
             }
             if (isNew) {
                 callbacks.forEach(Callback::request);
@@ -247,8 +249,10 @@ final class ViewFollowers implements ManifestListener {
             retry = timer == null ? null : timer.schedule(retryPause, this::wake);
         }
 
-        private synchronized void setFailure(@Nullable StorageException why) {
-            failure = why;
+        private void setFailure(@Nullable StorageException why) {
+            synchronized (monitor) {
+                failure = why;
+            }
         }
 
         private void cleanUp() {
@@ -269,12 +273,26 @@ final class ViewFollowers implements ManifestListener {
         }
 
         @Override
-        public synchronized Lease acquire(Duration timeout) throws StorageException, InterruptedException {
+        public Lease acquire(Duration timeout) throws StorageException, InterruptedException {
+            synchronized (monitor) {
+                return awaitLease(timeout);
+            }
+        }
+
+        private Lease awaitLease(Duration timeout) throws StorageException, InterruptedException {
             long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
             long begun = System.nanoTime();
             while (true) {
                 if (isClosed) {
                     throw new IllegalStateException("The views of '" + prefix + "' were closed");
+                }
+                Made<View> newest = loop.current();
+                // An empty view needs no links, so it succeeds on a file system where no other view ever will.
+                if (failure != null
+                        && failure.kind() == StorageException.Kind.NO_LINKS
+                        && newest != null
+                        && newest.view().files().isEmpty()) {
+                    throw new StorageException(failure.kind(), String.valueOf(failure.getMessage()), failure);
                 }
                 Made<View> view = loop.acquire();
                 if (view != null) {
@@ -291,7 +309,7 @@ final class ViewFollowers implements ManifestListener {
                 if (left <= 0) {
                     throw new StorageException(StorageException.Kind.BUSY, none + ": try again later");
                 }
-                TimeUnit.NANOSECONDS.timedWait(this, left);
+                TimeUnit.NANOSECONDS.timedWait(monitor, left);
             }
         }
 

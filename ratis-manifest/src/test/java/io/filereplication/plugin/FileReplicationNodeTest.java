@@ -27,6 +27,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -139,7 +140,7 @@ class FileReplicationNodeTest {
                     .max(Comparator.comparingLong(FileReplicationNodeTest::index))
                     .orElseThrow();
         }
-        Files.write(newest, new byte[] {1});
+        Files.write(newest, Arrays.copyOf(Files.readAllBytes(newest), 20));
 
         try (FileReplicationNode node = builder().setProperties(properties).build()) {
             node.start();
