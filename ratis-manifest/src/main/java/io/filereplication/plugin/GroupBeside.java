@@ -25,6 +25,7 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -65,6 +66,8 @@ final class GroupBeside {
     private final GroupContext context;
     private final Scheduler time;
     private volatile Optional<String> problem = Optional.empty();
+    /** True while the elections of this node are paused. Only {@link #step} uses this field. */
+    private volatile boolean isPaused;
 
     /** The reply of a voter of the application's group about the file group. */
     sealed interface Reply {
@@ -77,13 +80,18 @@ final class GroupBeside {
         /** The voter has initial members, but knows no committed entry. */
         record Bootstrapping(List<RaftPeer> members) implements Reply {}
 
-        record Established() implements Reply {}
+        /** The voter has committed entries. {@code members} is empty if only a marker tells of it. */
+        record Established(List<RaftPeer> members) implements Reply {}
 
         record Silent(String reason) implements Reply {}
     }
 
     sealed interface Decision {
+        /** Takes part in a bootstrap. */
         record Start(List<RaftPeer> members) implements Decision {}
+
+        /** Waits for the log of an established group, and does not campaign until then. */
+        record Follow(List<RaftPeer> members) implements Decision {}
 
         record Wait(String reason) implements Decision {}
     }
@@ -172,14 +180,27 @@ final class GroupBeside {
             if (decision instanceof Decision.Wait wait) {
                 return Optional.of("The files beside " + ofApplication + " wait " + wait.reason());
             }
-            add(server, ((Decision.Start) decision).members());
+            if (decision instanceof Decision.Follow follow) {
+                follow(server, follow.members());
+            } else {
+                add(server, ((Decision.Start) decision).members());
+            }
         }
         RaftServer.Division division = context.division();
-        return division != null && !division.getRaftConf().getCurrentPeers().isEmpty()
-                ? Optional.empty()
-                : Optional.of("The files beside " + ofApplication + " wait for their leader. If this node is new, call"
-                        + " plugin.group(id).changeMembers().add(peer, timeout) on a member that has them."
-                        + " If those members are down, start them");
+        if (division == null || division.getRaftConf().getCurrentPeers().isEmpty()) {
+            return Optional.of("The files beside " + ofApplication + " wait until this node is added: call"
+                    + " plugin.group(id).changeMembers().add(peer, timeout) on a member that has them");
+        }
+        if (isPaused) {
+            if (division.getRaftConf().getLogEntryIndex() < 0) {
+                return Optional.of("The files beside " + ofApplication
+                        + " wait for the log of their leader. If the members that have them are down, start those");
+            }
+            requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
+                    ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
+            isPaused = false;
+        }
+        return Optional.empty();
     }
 
     private Decision decide(RaftPeerId self) {
@@ -209,14 +230,14 @@ final class GroupBeside {
                                     .build());
         }
         Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
-        if (NodeChecks.raftDirectories(context.node().properties(), id).stream()
-                .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
-            return decide(self, members, Map.of(self, new Reply.Established()));
-        }
         for (RaftPeer member : members) {
             if (!member.getId().equals(self) && !RaftIds.isListener(member)) {
                 replies.put(member.getId(), request(member));
             }
+        }
+        if (NodeChecks.raftDirectories(context.node().properties(), id).stream()
+                .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
+            replies.put(self, new Reply.Established(List.of()));
         }
         return decide(self, members, replies);
     }
@@ -244,11 +265,26 @@ final class GroupBeside {
      * @param replies those of its other voters
      */
     static Decision decide(RaftPeerId self, List<RaftPeer> members, Map<RaftPeerId, Reply> replies) {
-        if (replies.containsValue(new Reply.Established())) {
-            // Without members, this node cannot campaign. Ratis takes the role of a listener from this list.
-            return new Decision.Start(members.stream()
+        List<List<RaftPeer>> established = replies.values().stream()
+                .filter(Reply.Established.class::isInstance)
+                .map(reply -> ((Reply.Established) reply).members())
+                .toList();
+        for (List<RaftPeer> known : established) {
+            // Ratis closes a group without members if its leader pauses between the first heartbeat and the first
+            // entry.
+            if (known.stream().anyMatch(peer -> peer.getId().equals(self))) {
+                return new Decision.Follow(known);
+            }
+        }
+        if (established.stream().anyMatch(known -> !known.isEmpty())) {
+            // Ratis takes the role of a listener from this list.
+            return new Decision.Follow(members.stream()
                     .filter(peer -> peer.getId().equals(self) && RaftIds.isListener(peer))
                     .toList());
+        }
+        if (!established.isEmpty()) {
+            return new Decision.Wait(
+                    "for a voter that has them: start it, and call changeMembers().add there if this node is new");
         }
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
             if (reply.getValue() instanceof Reply.Bootstrapping first) {
@@ -285,16 +321,15 @@ final class GroupBeside {
         } catch (IOException | RuntimeException e) {
             return new Reply.Silent(RatisGroup.rootCause(e));
         }
+        RaftConfigurationProto configuration = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
+        List<RaftPeer> members = withRoles(
+                ProtoUtils.toRaftPeers(configuration.getPeersList()),
+                ProtoUtils.toRaftPeers(configuration.getListenersList()));
         LogInfoProto log = info.getLogInfoProto();
         if (log.hasCommitted() || log.hasLastSnapshot()) {
-            return new Reply.Established();
+            return new Reply.Established(members);
         }
-        RaftConfigurationProto members = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
-        return members.getPeersCount() == 0
-                ? new Reply.Absent()
-                : new Reply.Bootstrapping(withRoles(
-                        ProtoUtils.toRaftPeers(members.getPeersList()),
-                        ProtoUtils.toRaftPeers(members.getListenersList())));
+        return configuration.getPeersCount() == 0 ? new Reply.Absent() : new Reply.Bootstrapping(members);
     }
 
     private static boolean hasDataStream(RaftPeer voter) {
@@ -322,18 +357,26 @@ final class GroupBeside {
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
         unhide(id, context.node().properties());
-        RaftClientReply reply = server.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false));
+        requireSuccess(server.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false)));
+    }
+
+    private void follow(RaftServer server, List<RaftPeer> members) throws IOException {
+        add(server, members);
+        RaftServer.Division division = server.getDivision(id);
+        if (division.getRaftConf().getPeer(server.getId()) != null) {
+            // Two members with empty logs would elect each other, and begin a second history.
+            requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(
+                    ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
+            isPaused = true;
+        }
+        DurableFiles.LOCAL.create(
+                division.getRaftStorage().getStorageDir().getRoot().toPath().resolve(ESTABLISHED));
+    }
+
+    private static void requireSuccess(RaftClientReply reply) throws IOException {
         if (!reply.isSuccess()) {
             throw new IOException(reply.getException());
-        }
-        if (members.stream().allMatch(RaftIds::isListener)) {
-            Path directory = server.getDivision(id)
-                    .getRaftStorage()
-                    .getStorageDir()
-                    .getRoot()
-                    .toPath();
-            DurableFiles.LOCAL.create(directory.resolve(ESTABLISHED));
         }
     }
 }

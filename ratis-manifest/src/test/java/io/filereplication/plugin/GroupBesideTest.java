@@ -53,7 +53,17 @@ class GroupBesideTest {
     /** Two members that have lost their disks must not elect each other. */
     @Test
     void neverCampaignsOnceTheFileGroupHasCommittedAnEntry() {
-        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2, N3)), new Reply.Established()))
-                .isEqualTo(new Decision.Start(List.of()));
+        Reply bootstrapping = new Reply.Bootstrapping(List.of(N1, N2, N3));
+
+        assertThat(decide(bootstrapping, new Reply.Established(List.of(N2, N3))))
+                .isEqualTo(new Decision.Follow(List.of()));
+        assertThat(decide(bootstrapping, new Reply.Established(List.of()))).isInstanceOf(Decision.Wait.class);
+    }
+
+    /** Without them, Ratis would close the group while a leader that has long missed this node pauses between its retries. */
+    @Test
+    void aLateMemberStartsWithTheMembersOfTheFileGroup() {
+        assertThat(decide(SILENT, new Reply.Established(List.of(N1, N2, N3))))
+                .isEqualTo(new Decision.Follow(List.of(N1, N2, N3)));
     }
 }
