@@ -79,7 +79,7 @@ public interface FileChange extends AutoCloseable {
      * registered again. To replace the present file instead, call {@link #expect} with its entry afterwards.
      *
      * @param file an element of {@link FileReplication#deleted} or {@link FileReplication#versions}
-     * @throws StorageException if this node no longer keeps the bytes
+     * @throws StorageException if this node no longer keeps the bytes, or their hash shows damage
      */
     FileChange restore(DeletedFile file) throws StorageException, InterruptedException;
 

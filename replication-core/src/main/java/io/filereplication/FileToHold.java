@@ -7,8 +7,24 @@ import java.util.Objects;
  *
  * @param sha256 digest of the whole file
  * @param attributes input for the filters of the other nodes
+ * @param mayTrust true if the holder may promise a registered file with this content without hashing it
  */
-public record FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes) {
+public record FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust) {
+    /** A file that each holder must hash. */
+    public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes) {
+        this(path, sha256, sizeBytes, attributes, false);
+    }
+
+    /** Returns this request for a move, a copy or a registered file. A small file is still hashed, which costs less than a request that an old member rejects. */
+    public FileToHold trusting() {
+        return new FileToHold(path, sha256, sizeBytes, attributes, sizeBytes > PrefixDigests.CHUNK_BYTES);
+    }
+
+    /** Returns this request in the form that every build understands. */
+    public FileToHold plain() {
+        return new FileToHold(path, sha256, sizeBytes, attributes);
+    }
+
     public FileToHold {
         Objects.requireNonNull(path, "path");
         Objects.requireNonNull(sha256, "sha256");

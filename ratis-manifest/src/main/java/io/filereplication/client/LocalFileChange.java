@@ -35,6 +35,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -66,6 +67,9 @@ final class LocalFileChange implements FileChange {
 
     /** The targets of copies in the background. The commit does not wait until they are published. */
     private final Set<FilePath> unawaited = new HashSet<>();
+
+    /** The targets of moves and copies. For them, a holder may trust a registered file. */
+    private final Set<FilePath> reused = new HashSet<>();
 
     /** The recipes of concatenations. They are never registered. */
     private final List<PendingFile> recipes = new ArrayList<>();
@@ -232,6 +236,7 @@ final class LocalFileChange implements FileChange {
         }
         puts.put(target, linked);
         unawaited.add(target);
+        reused.add(target);
         draft.copy(source, target, node.clock().instant(), attributes);
         return this;
     }
@@ -253,6 +258,7 @@ final class LocalFileChange implements FileChange {
         Sources sources = new Sources(node);
         PendingFile linked = mayLink ? sources.link(source, target) : null;
         puts.put(target, linked != null ? linked : opened(sources.concatenate(target, List.of(source))));
+        reused.add(target);
     }
 
     @Override
@@ -350,16 +356,18 @@ final class LocalFileChange implements FileChange {
     }
 
     /**
-     * Replicates the bytes to the write quorum, which includes this node, and then submits the change. The other voters fetch the bytes
+     * Replicates the bytes to the write quorum, which includes this node if it will keep them, and then submits the change. The other voters fetch the bytes
      * while this node fsyncs them.
      */
     private void propose(Change change, CompletableFuture<List<FileEntry>> done) {
         // Content that is registered already needs holders too: it may have fewer copies than this change requires.
-        List<FileToHold> toHold = change.puts().stream()
-                .map(put -> new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()))
-                .toList();
-        CompletableFuture<Long> held =
-                toHold.isEmpty() ? CompletableFuture.completedFuture(ChangeDraft.NO_ROUND) : hold(toHold);
+        Set<FilePath> staying = change.puts().stream()
+                .filter(put -> willKeep(put, node.manifest().get(put.path())))
+                .map(Change.Put::path)
+                .collect(Collectors.toSet());
+        CompletableFuture<Long> held = change.puts().isEmpty()
+                ? CompletableFuture.completedFuture(ChangeDraft.NO_ROUND)
+                : hold(change.puts(), staying);
         try {
             syncOpenFiles();
             for (PendingFile file : puts.values()) {
@@ -372,7 +380,7 @@ final class LocalFileChange implements FileChange {
             return;
         }
         if (held.isDone() && !held.isCompletedExceptionally()) {
-            writeToLog(change.inRound(held.join()), done);
+            writeToLog(change.inRound(held.join()), staying, done);
             return;
         }
         var unused = held.whenCompleteAsync(
@@ -380,7 +388,7 @@ final class LocalFileChange implements FileChange {
                     boolean submitted = false;
                     try {
                         if (failure == null && !done.isDone()) {
-                            writeToLog(change.inRound(round), done);
+                            writeToLog(change.inRound(round), staying, done);
                             submitted = true;
                         } else if (failure != null) {
                             done.completeExceptionally(Reasons.unwrap(failure));
@@ -394,13 +402,59 @@ final class LocalFileChange implements FileChange {
                 node.scheduler()::executeSoon);
     }
 
-    private CompletableFuture<Long> hold(List<FileToHold> toHold) {
-        return isPartOfTree
-                ? node.writeQuorum().holdInBulk(toHold, copies)
-                : node.writeQuorum().hold(toHold, copies, true);
+    /** A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its origin. */
+    private boolean willKeep(Change.Put put, @Nullable FileEntry present) {
+        return present == null
+                || !present.hasContent(put.sha256(), put.sizeBytes())
+                || node.puller()
+                        .wants(new FileEntry(
+                                put.path(),
+                                put.sha256(),
+                                put.sizeBytes(),
+                                present.originNodeId(),
+                                present.createdAt(),
+                                put.attributes(),
+                                present.contentLsn(),
+                                present.lsn()));
     }
 
-    private void writeToLog(Change change, CompletableFuture<List<FileEntry>> done) {
+    /** @param staying the paths for which this node counts as a holder */
+    private CompletableFuture<Long> hold(List<Change.Put> files, Set<FilePath> staying) {
+        List<FileToHold> toHold = files.stream()
+                .map(put -> new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()))
+                .map(file -> reused.contains(file.path()) ? file.trusting() : file)
+                .toList();
+        return node.writeQuorum().hold(toHold, copies, file -> staying.contains(file.path()), isPartOfTree);
+    }
+
+    /** Finds other holders if this node has counted itself, but another node was first to register the same content. */
+    private void finish(
+            Change change, Set<FilePath> staying, ChangeResult result, CompletableFuture<List<FileEntry>> done) {
+        List<Change.Put> leaving = change.puts().stream()
+                .filter(put -> staying.contains(put.path())
+                        && !willKeep(put, result.present().get(put.path())))
+                .toList();
+        if (leaving.isEmpty()) {
+            release();
+            publish(change, result, done);
+            return;
+        }
+        var unused = hold(leaving, Set.of())
+                .whenCompleteAsync(
+                        (round, failure) -> {
+                            release();
+                            if (failure == null) {
+                                publish(change, result, done);
+                            } else {
+                                done.completeExceptionally(new OutcomeUnknownException(
+                                        "it is in the log, but lacks copies. " + Reasons.of(Reasons.unwrap(failure)),
+                                        CompletableFuture.completedFuture(true)));
+                            }
+                        },
+                        node.scheduler()::executeSoon);
+    }
+
+    private void writeToLog(Change change, Set<FilePath> staying, CompletableFuture<List<FileEntry>> done) {
         Writer.Pending pending = node.writer().submit(change);
         var unused = pending.response().whenComplete((result, failure) -> {
             if (failure != null) {
@@ -411,8 +465,7 @@ final class LocalFileChange implements FileChange {
             if (result == null) {
                 release();
             } else if (result.outcome() == Outcome.DONE) {
-                release();
-                publish(change, result, done);
+                finish(change, staying, result, done);
             } else if (result.outcome() == Outcome.EXPIRED
                     && !pending.response().isCompletedExceptionally()) {
                 // On a worker, because this may block until the queue has capacity.

@@ -292,10 +292,11 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
         long nanos = TimeUnit.NANOSECONDS.convert(timeout);
-        boolean isHere = node.files().isPublished(entry) || node.files().isKept(entry);
+        boolean isHere = node.puller().wants(entry)
+                && (node.files().isPublished(entry) || node.files().isPublishable(entry));
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
         return node.handOver(node.writeQuorum()
-                .hold(List.of(file), copies, isHere)
+                .hold(List.of(file.trusting()), copies, isHere)
                 .thenApply(round -> entry)
                 .orTimeout(nanos, TimeUnit.NANOSECONDS));
     }

@@ -447,6 +447,8 @@ final class FileReplicationTest {
         node.startPulling();
         registerElsewhere(A, "put here");
         node.storage.place(A, BYTES);
+        node.voters = Set.of(NodeId.of("n2"));
+        node.others.put(NodeId.of("n2"), HoldAnswer.held(Long.MAX_VALUE, BYTES.length));
 
         CompletableFuture<FileEntry> done = node.files.registerAsync(A, Attributes.NONE);
         node.time.pass(Duration.ofSeconds(2));

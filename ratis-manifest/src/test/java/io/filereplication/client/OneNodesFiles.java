@@ -28,6 +28,7 @@ import io.filereplication.store.StoreHost;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -60,6 +61,9 @@ final class OneNodesFiles {
     Set<NodeId> voters = Set.of(SELF);
     /** The answers of the other members. A member that is missing here is unreachable. */
     final Map<NodeId, HoldAnswer> others = new HashMap<>();
+
+    /** The files of all hold requests. */
+    final List<FileToHold> toHold = new ArrayList<>();
 
     OneNodesFiles() throws StorageException {
         this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL);
@@ -104,6 +108,7 @@ final class OneNodesFiles {
     }
 
     private List<HoldAnswer> hold(NodeId member, List<FileToHold> asked) throws FetchException {
+        toHold.addAll(asked);
         HoldAnswer answer = others.get(member);
         if (answer == null) {
             throw new FetchException(FetchException.Kind.UNREACHABLE, member + " is gone");

@@ -9,21 +9,30 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
+import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
+import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
 import io.filereplication.manifest.Change;
+import java.io.ByteArrayInputStream;
 import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Another node has registered the source of a copy, a move or a concatenation. */
 final class SourcesTest {
@@ -64,6 +73,59 @@ final class SourcesTest {
         node.time.runReady();
         assertThat(done).isCompleted();
         assertThat(node.published(TARGET)).isEqualTo(content.getBytes(UTF_8));
+    }
+
+    @Test
+    void holdersMayTrustTheirFilesOnlyForAMoveOrACopy() throws Exception {
+        byte[] large = new byte[(1 << 20) + 1];
+        node.storage.place(SOURCE, large);
+        FileEntry source = register(SOURCE, large);
+        node.time.runReady();
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.held(Long.MAX_VALUE, large.length));
+
+        try (FileChange change = node.files.change()) {
+            change.put(FilePath.of("put"), Channels.newChannel(new ByteArrayInputStream(large)), Attributes.NONE)
+                    .copy(source, FilePath.of("copy"), Attributes.NONE)
+                    .copyInBackground(source, FilePath.of("later"), Attributes.NONE)
+                    .move(source, TARGET);
+            assertCommits(change, new String(large, UTF_8));
+        }
+
+        assertThat(node.toHold)
+                .map(file -> file.path() + " " + file.mayTrust())
+                .containsExactlyInAnyOrder("put false", "copy true", "later true", "target true");
+    }
+
+    /** The entry keeps its origin, so this node drops the bytes. It may learn of that entry only with its own change. */
+    @ParameterizedTest
+    @CsvSource({"false, false", "false, true", "true, false", "true, true"})
+    void aNodeThatWillDropTheFileIsNoCopy(boolean isBehind, boolean hasThird) throws Exception {
+        NodeId third = NodeId.of("n3");
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER, third);
+        HoldAnswer held = HoldAnswer.held(Long.MAX_VALUE, ROWS.length());
+        node.others.putAll(Map.of(OTHER, held, third, hasThird ? held : HoldAnswer.NOT_WANTED));
+        node.log.isBehind = isBehind;
+        register(EXCLUDED);
+        node.log.isBehind = false;
+
+        CompletableFuture<?> done;
+        try (FileChange change = node.files.change()) {
+            done = change.put(
+                            EXCLUDED,
+                            Channels.newChannel(new ByteArrayInputStream(ROWS.getBytes(UTF_8))),
+                            Attributes.NONE)
+                    .commitAsync();
+        }
+        node.time.pass(Duration.ofSeconds(2));
+
+        assertThat(done).isDone();
+        if (hasThird) {
+            assertThat(done).isCompleted();
+        } else {
+            assertThatThrownBy(done::join)
+                    .hasCauseInstanceOf(isBehind ? OutcomeUnknownException.class : TooFewCopiesException.class);
+        }
     }
 
     @Test

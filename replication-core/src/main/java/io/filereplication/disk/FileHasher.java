@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 
 /**
  * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second modification in that tick
@@ -33,6 +34,12 @@ public final class FileHasher {
 
     /** Reads and hashes the whole file, at most {@code bytesPerSecond}; 0 means no limit. {@code name} is used in errors. */
     public Hashed hash(String name, Disk.Reader in, long bytesPerSecond) throws StorageException, InterruptedException {
+        return hash(name, in, bytesPerSecond, bytes -> {});
+    }
+
+    /** Like {@link #hash(String, Disk.Reader, long)}. {@code progress} gets the length of each piece that was read. */
+    public Hashed hash(String name, Disk.Reader in, long bytesPerSecond, LongConsumer progress)
+            throws StorageException, InterruptedException {
         long age = clock.millis() - TimeUnit.NANOSECONDS.toMillis(in.stamp().modifiedNanos());
         if (age >= 0 && age < CLOCK_TICK.toMillis()) {
             scheduler.sleep(CLOCK_TICK);
@@ -59,6 +66,7 @@ public final class FileHasher {
                 break;
             }
             hasher.update(buffer.flip());
+            progress.accept(read);
             if (bytesPerSecond > 0) {
                 double due = (double) hasher.position() / bytesPerSecond * TimeUnit.SECONDS.toNanos(1);
                 long early = (long) due - (scheduler.nanoTime() - began);

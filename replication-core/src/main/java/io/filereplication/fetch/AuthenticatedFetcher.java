@@ -13,6 +13,7 @@ import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
+import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.ResponseReader;
 import io.filereplication.wire.WantedRange;
@@ -251,6 +252,12 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         ResponseMessage reply = callAndRecordFailure(peer, session -> session.hold(files));
         if (reply instanceof ResponseMessage.Held held) {
             return held.files();
+        }
+        if (reply instanceof ResponseMessage.AllRejected all
+                && all.code() == RefusalCode.MALFORMED
+                && files.stream().anyMatch(FileToHold::mayTrust)) {
+            // Builds up to 0.3.0 do not know the flag, and trust their files without it.
+            return hold(peer, files.stream().map(FileToHold::plain).toList());
         }
         throw rejected(peer, "to hold " + files.size() + " files", reply);
     }

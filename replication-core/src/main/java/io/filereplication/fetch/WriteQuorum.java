@@ -24,6 +24,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -117,7 +118,6 @@ public final class WriteQuorum {
     private static final class Call {
         final long round;
         final int copies;
-        final int needed;
         final boolean isBulk;
         /** The number of files that still lack holders. */
         int missing;
@@ -125,12 +125,10 @@ public final class WriteQuorum {
         final Map<NodeId, String> reasons = new TreeMap<>();
         final CompletableFuture<Long> done = new CompletableFuture<>();
 
-        Call(long round, int copies, int needed, int missing, boolean isBulk) {
+        Call(long round, int copies, boolean isBulk) {
             this.isBulk = isBulk;
             this.round = round;
             this.copies = copies;
-            this.needed = needed;
-            this.missing = missing;
         }
     }
 
@@ -143,13 +141,17 @@ public final class WriteQuorum {
         final List<HoldRequest> requests = new ArrayList<>();
         final Set<NodeId> holders = new HashSet<>();
 
-        Wanted(Call call, FileToHold file) {
+        /** The number of holders besides this node. */
+        final int needed;
+
+        Wanted(Call call, FileToHold file, int needed) {
+            this.needed = needed;
             this.call = call;
             this.file = file;
         }
 
         boolean isOver() {
-            return holders.size() >= call.needed || call.done.isDone();
+            return holders.size() >= needed || call.done.isDone();
         }
     }
 
@@ -213,15 +215,23 @@ public final class WriteQuorum {
      * reason is that this node is not a member.
      *
      * @param copies the number of voters that must hold each file; 0 means a majority
-     * @param isHere true if this node already holds the files
+     * @param isHere true if this node already holds the files, and will keep them
      */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
-        return hold(files, copies, isHere, files.size() > Protocol.MAX_HELD_FILES);
+        return hold(files, copies, file -> isHere, false);
     }
 
-    /** Like {@link #hold}, for one of very many calls. This node holds the files already. */
-    public CompletableFuture<Long> holdInBulk(List<FileToHold> files, int copies) {
-        return hold(files, copies, true, true);
+    /**
+     * Like {@link #hold(List, int, boolean)}, where this node counts as a holder of only some files.
+     *
+     * @param isBulk true for one of very many calls
+     */
+    public CompletableFuture<Long> hold(
+            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk) {
+        CompletableFuture<?> started = start.get();
+        return started.isDone()
+                ? holdNow(files, copies, isHere, isBulk)
+                : started.thenComposeAsync(ready -> holdNow(files, copies, isHere, isBulk), scheduler::executeSoon);
     }
 
     /** Delays each later call until {@code ready} completes, by at most {@code timeout}. Without members, a call would fail at once. */
@@ -235,25 +245,22 @@ public final class WriteQuorum {
         };
     }
 
-    private CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere, boolean isBulk) {
-        CompletableFuture<?> started = start.get();
-        return started.isDone()
-                ? holdNow(files, copies, isHere, isBulk)
-                : started.thenComposeAsync(ready -> holdNow(files, copies, isHere, isBulk), scheduler::executeSoon);
-    }
-
-    private CompletableFuture<Long> holdNow(List<FileToHold> files, int copies, boolean isHere, boolean isBulk) {
+    private CompletableFuture<Long> holdNow(
+            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();
         int all = copies > 0 ? copies : voters.size() / 2 + 1;
-        int needed = all - (isHere && voters.contains(self) ? 1 : 0);
-        if (needed <= 0) {
+        Call call = new Call(round, all, isBulk || files.size() > Protocol.MAX_HELD_FILES);
+        List<Wanted> lacking = files.stream()
+                .map(file -> new Wanted(call, file, all - (voters.contains(self) && isHere.test(file) ? 1 : 0)))
+                .filter(wanted -> wanted.needed > 0)
+                .toList();
+        if (lacking.isEmpty()) {
             return CompletableFuture.completedFuture(round);
         }
-        Call call = new Call(round, all, needed, files.size(), isBulk);
-        for (FileToHold file : files) {
-            Wanted wanted = new Wanted(call, file);
+        call.missing = lacking.size();
+        for (Wanted wanted : lacking) {
             synchronized (this) {
                 begin(wanted, voters);
             }
@@ -271,7 +278,7 @@ public final class WriteQuorum {
                 .filter(voter -> !voter.equals(self) && !others.contains(voter))
                 .forEach(wanted.next::add);
         boolean isForAll = isRelaying || wanted.file.sizeBytes() <= Fetcher.SMALL_FILE_BYTES;
-        for (int left = isForAll ? wanted.next.size() : wanted.call.needed; left > 0; left--) {
+        for (int left = isForAll ? wanted.next.size() : wanted.needed; left > 0; left--) {
             requestNextVoter(wanted);
         }
     }
@@ -518,8 +525,8 @@ public final class WriteQuorum {
             for (HoldRequest request : wanted.requests) {
                 possible += mayHold(request) ? 1 : 0;
             }
-            if (!wanted.isOver() && possible < call.needed) {
-                int here = call.copies - call.needed;
+            if (!wanted.isOver() && possible < wanted.needed) {
+                int here = call.copies - wanted.needed;
                 failure = new TooFewCopiesException(wanted.file.path(), call.copies, here + possible, call.reasons);
             }
         }

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -36,6 +37,8 @@ import org.slf4j.LoggerFactory;
  * <p>A few small files come straight from the member that is about to register them, and that member waits for the response meanwhile.
  * Larger files and batches of small files come along their chain in the background, and the member polls by repeating its request. So the
  * time of a response does not depend on the amount of data, or on a relay.
+ *
+ * <p>A file that is here already is hashed in place of the fetch, unless the request {@linkplain FileToHold#mayTrust allows} otherwise.
  *
  * <p>Thread-safe.
  */
@@ -56,6 +59,9 @@ final class EarlyFetch {
     /** A requester repeats its request about once a second, until its put has a quorum or has failed. */
     private static final Duration REPEAT_TIMEOUT = Duration.ofSeconds(10);
 
+    /** The hash for a put that is never registered serves other puts of the same file for this long. */
+    private static final Duration VERIFIED_TIMEOUT = Duration.ofHours(1);
+
     private final LocalFiles files;
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -70,6 +76,12 @@ final class EarlyFetch {
      * two requests would always seem to wait for its first turn.
      */
     private final Map<FileToHold, HoldAnswer> failed = new ConcurrentHashMap<>();
+
+    /**
+     * When each file was fetched or hashed in the background, the oldest first, until its registration. The requester polls, and repeats all
+     * requests after the end of a round. A hash for each request could take longer than a round, so that the put would never end. Guarded by this.
+     */
+    private final Map<FileToHold, Long> verified = new LinkedHashMap<>();
 
     EarlyFetch(
             PullerConfig config,
@@ -119,6 +131,12 @@ final class EarlyFetch {
         /** The time of the latest request. Guarded by the {@link EarlyFetch}. */
         long requestedNanos;
 
+        /** The entry that the file got while it was in its line. */
+        volatile @Nullable FileEntry registered;
+
+        /** The bytes of older copies that were hashed for this file. They count as progress. */
+        final AtomicLong hashedBytes = new AtomicLong();
+
         Item(NodeId requester, FileToHold file) {
             this.file = file;
             this.entry = new FileEntry(
@@ -157,14 +175,48 @@ final class EarlyFetch {
         return items.stream().map(this::response).toList();
     }
 
+    /** Makes the next put of this file hash it again. Never blocks: the thread that applies the log calls this method. */
+    synchronized void registered(FileEntry entry) {
+        FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
+        verified.remove(file);
+        Item item = inLine(file);
+        if (item != null) {
+            item.registered = entry;
+        }
+    }
+
+    private boolean isNewlyRegistered(Item item) {
+        FileEntry entry = item.registered;
+        return entry != null && entry.contentLsn().equals(entry.lsn());
+    }
+
+    private synchronized void noteVerified(Item item) {
+        if (item.isInLine && item.registered == null && !item.file.mayTrust()) {
+            verified.remove(item.file);
+            verified.put(item.file, scheduler.nanoTime());
+            if (verified.size() > 2 * MAX_WAITING) {
+                verified.remove(verified.keySet().iterator().next());
+            }
+        }
+    }
+
+    private synchronized boolean isVerified(Item item) {
+        Long nanos = verified.get(item.file);
+        return nanos != null && scheduler.nanoTime() - nanos < VERIFIED_TIMEOUT.toNanos();
+    }
+
+    private synchronized @Nullable Item inLine(FileToHold file) {
+        Line line = lineOf(file);
+        return line.running.getOrDefault(file, line.waiting.get(file));
+    }
+
     private Line lineOf(FileToHold file) {
         return Routes.isRelayed(file.sizeBytes()) ? large : batches;
     }
 
     /** Returns the item of a file that is in its line, or null. */
     private synchronized @Nullable Item requestAgain(FileToHold file) {
-        Line line = lineOf(file);
-        Item item = line.running.getOrDefault(file, line.waiting.get(file));
+        Item item = inLine(file);
         if (item != null) {
             item.requestedNanos = scheduler.nanoTime();
         }
@@ -175,22 +227,35 @@ final class EarlyFetch {
     private boolean begin(List<Item> items) throws InterruptedException {
         List<Item> toHold = new ArrayList<>();
         for (Item item : items) {
-            if (selection.wants(item.entry)) {
+            if (willKeep(item)) {
                 toHold.add(item);
             } else {
                 item.response = HoldAnswer.NOT_WANTED;
             }
         }
-        List<Item> missing = promise(toHold);
+        promise(toHold.stream().filter(item -> item.file.mayTrust()).toList(), true);
+        promise(toHold.stream().filter(this::isVerified).toList(), false);
+        List<Item> missing = unanswered(toHold);
         List<Item> small = missing.stream().filter(Item::isSmall).toList();
         boolean isBatch = Routes.isRelayed(
                 small.stream().mapToLong(item -> item.file.sizeBytes()).sum());
         enqueue(missing.stream().filter(item -> isBatch || !item.isSmall()).toList());
         startWaiting();
         if (!isBatch) {
-            fetch(small, false);
+            fetch(rehash(small), false);
         }
         return !isBatch && !small.isEmpty();
+    }
+
+    /** A put of registered content leaves the entry its origin, which keeps the file despite its filter. */
+    private boolean willKeep(Item item) {
+        FileEntry present = attemptContext.manifest().get(item.entry.path());
+        return selection.wants(item.entry)
+                || (present != null && present.hasContentOf(item.entry) && selection.isOwn(present));
+    }
+
+    private static List<Item> unanswered(List<Item> items) {
+        return items.stream().filter(item -> item.response == null).toList();
     }
 
     private void awaitBatches(List<Item> items) throws InterruptedException {
@@ -224,24 +289,44 @@ final class EarlyFetch {
                 : HoldAnswer.queued(attemptContext.counters().pulledBytes());
     }
 
-    /** Promises to hold the files that are already here, and returns the others. */
-    private List<Item> promise(List<Item> items) {
+    /** Promises to hold the files of which an intact copy is here, and returns the others. */
+    private List<Item> rehash(List<Item> items) {
+        List<Item> intact = new ArrayList<>();
+        for (Item item : items) {
+            try {
+                if (files.rehash(item.entry, item.hashedBytes::addAndGet)) {
+                    intact.add(item);
+                }
+            } catch (StorageException e) {
+                log.failure(LOG, "cannot verify this node's copy of {}, so it is fetched", item.file.path(), e);
+            }
+        }
+        promiseVerified(intact);
+        return unanswered(items);
+    }
+
+    private void promiseVerified(List<Item> items) {
+        items.forEach(this::noteVerified);
+        promise(items, false);
+    }
+
+    /** Promises to hold the files that are here, without reading them. */
+    private void promise(List<Item> items, boolean mayLink) {
+        if (items.isEmpty()) {
+            return;
+        }
         List<Long> rounds = List.of();
         try {
-            rounds = files.hold(items.stream().map(item -> item.entry).toList());
+            rounds = files.hold(items.stream().map(item -> item.entry).toList(), mayLink);
         } catch (StorageException e) {
             log.failure(LOG, "cannot make files durable for another member; that member will ask again", e);
         }
-        List<Item> missing = new ArrayList<>();
         for (int i = 0; i < items.size() && i < rounds.size(); i++) {
             Item item = items.get(i);
             if (rounds.get(i) >= 0) {
                 item.response = HoldAnswer.held(rounds.get(i), item.file.sizeBytes());
-            } else {
-                missing.add(item);
             }
         }
-        return missing;
     }
 
     private synchronized void enqueue(List<Item> items) {
@@ -335,8 +420,9 @@ final class EarlyFetch {
         if (chain != null && items.get(0).isSmall()) {
             chain.routes().relaysBatch(items.get(0).entry.originNodeId());
         }
-        // The files may have been registered and published while they waited.
-        fetch(promise(items), true);
+        // The pull of a file that got its entry while it waited has verified the bytes.
+        promise(items.stream().filter(this::isNewlyRegistered).toList(), false);
+        fetch(rehash(unanswered(items)), true);
         for (Item item : items) {
             queue.retryNow(item.entry);
             HoldAnswer response = item.response;
@@ -351,7 +437,7 @@ final class EarlyFetch {
 
     private HoldAnswer fetching(Item item) {
         try {
-            return HoldAnswer.fetching(item.isSmall() ? 0 : files.received(item.entry));
+            return HoldAnswer.fetching(item.isSmall() ? 0 : item.hashedBytes.get() + files.received(item.entry));
         } catch (StorageException e) {
             LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
             return HoldAnswer.fetching(0);
@@ -398,7 +484,7 @@ final class EarlyFetch {
         } finally {
             attempts.forEach(PullAttempt::closePartial);
         }
-        promise(complete);
+        promiseVerified(complete);
         complete.forEach(item -> queue.foundKept(item.entry));
     }
 }

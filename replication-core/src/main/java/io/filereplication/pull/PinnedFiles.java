@@ -42,7 +42,12 @@ public final class PinnedFiles implements AutoCloseable {
 
     /** A switch moves a file in either direction, so one check of each place could miss it. */
     private boolean isHere(FileEntry entry) {
-        return files.isPublished(entry) || files.isKept(entry) || files.isPublished(entry);
+        return files.isPublished(entry) || isKept(entry) || files.isPublished(entry);
+    }
+
+    /** A deleted file whose content is registered again must be hashed first. */
+    private boolean isKept(FileEntry entry) {
+        return isRegistered(entry) ? files.isPublishable(entry) : files.isKept(entry);
     }
 
     /**

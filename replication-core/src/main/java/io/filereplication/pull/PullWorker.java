@@ -280,7 +280,7 @@ final class PullWorker {
             case RETRY_SOON -> {
                 attempt.closePartial();
                 queue.retrySoon(pull, attempt.reason());
-                if (files.isKept(pull.entry)) {
+                if (files.isPublishable(pull.entry)) {
                     // EarlyFetch began before the file was registered, and has just finished.
                     queue.foundKept(pull.entry);
                 }

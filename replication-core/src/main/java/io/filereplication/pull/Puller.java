@@ -94,7 +94,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         files.watchSwitches(announcements::switched);
         waiters = new LocalWaiters(scheduler::executeSoon);
         readiness = new Readiness(config, manifest, scheduler, threads, announcements);
-        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isKept(entry));
+        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isPublishable(entry));
         PublishLine publishable = new PublishLine(config.queueSize());
         queue = new PullQueue(config, scheduler, jitter, counters, readiness, changes, pins, publishable, wakeups);
         removals = new Removals(files, scheduler, threads, counters, wakeups, this::removed);
@@ -226,6 +226,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Override
     public void attributesChanged(FileEntry entry) {
         files.attributesChanged(entry);
+        earlyFetch.registered(entry);
+        // The filter may decide otherwise now. A published file stays in either case.
+        if (!files.isPublished(entry)) {
+            enqueue(entry);
+        }
     }
 
     @Override
@@ -239,6 +244,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 removals.add(removed.path());
             }
         }
+        puts.forEach(earlyFetch::registered);
         puts.forEach(this::enqueue);
         if (!deletes.isEmpty()) {
             scan.queueHasCapacity();
@@ -414,7 +420,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is unwanted. Never blocks. */
     public void hurry(FileEntry entry) {
         // A switch publishes a kept file, so this order cannot miss the bytes.
-        if (reconciler.isOpen() && !files.isKept(entry) && !files.isPublished(entry) && wants(entry)) {
+        if (reconciler.isOpen() && !files.isPublishable(entry) && !files.isPublished(entry) && wants(entry)) {
             queue.hurry(entry);
         }
     }

@@ -80,7 +80,8 @@ final class Reconciler {
     }
 
     private void offer(FileEntry entry) {
-        PullQueue.Offer offer = files.isKept(entry) ? queue.offerKept(entry) : queue.offer(entry, Occasion.REGISTERED);
+        PullQueue.Offer offer =
+                files.isPublishable(entry) ? queue.offerKept(entry) : queue.offer(entry, Occasion.REGISTERED);
         if (offer == PullQueue.Offer.DUPLICATE) {
             counters.add(PullNumber.SKIPPED_DUPLICATE);
         } else if (offer == PullQueue.Offer.FULL) {

@@ -21,13 +21,19 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Determines the content of files on the disk and records it in the journal. Thread-safe. */
 final class Contents {
     /** Prefix of copies in {@code partial/}. */
     static final String COPY = "copy-";
 
+    static final LongConsumer NO_PROGRESS = bytes -> {};
+
+    private static final Logger LOG = LoggerFactory.getLogger(Contents.class);
     private static final int READ_BYTES = 256 << 10;
 
     private final StoreParts parts;
@@ -90,13 +96,50 @@ final class Contents {
 
     /** See {@link LocalFiles#verify}. */
     Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException {
+        return verify(entry, bytesPerSecond, NO_PROGRESS);
+    }
+
+    /** Hashes the file that is published with this content, and returns true if it is intact. A damaged one gets a pull. */
+    boolean rehashPublished(FilePath path, Sha256 sha256, LongConsumer progress) throws StorageException {
+        PublishedFile known = journal.get(path);
+        if (known == null || known.isDoubted() || !known.entry().sha256().equals(sha256)) {
+            return false;
+        }
+        try {
+            if (verify(known.entry(), 0, progress) == Presence.HERE) {
+                return true;
+            }
+        } catch (InterruptedException e) {
+            throw interrupted(path, e);
+        } catch (StorageException e) {
+            if (e.kind() != StorageException.Kind.FAILED) {
+                throw e;
+            }
+            parts.log().failure(LOG, "cannot verify {}, so this node replaces it", path, e);
+            doubt(sha256, known.stamp());
+            doubtPublished(path, sha256);
+        }
+        FileEntry registered = parts.manifest().get(path);
+        if (registered != null && registered.hasContentOf(known.entry())) {
+            var unused = parts.host().wanted().verifySoon(registered);
+        }
+        return false;
+    }
+
+    private static StorageException interrupted(FilePath path, InterruptedException e) {
+        Thread.currentThread().interrupt();
+        return new StorageException(StorageException.Kind.INTERRUPTED, "Hashing " + path + " was interrupted", e);
+    }
+
+    private Presence verify(FileEntry entry, long bytesPerSecond, LongConsumer progress)
+            throws StorageException, InterruptedException {
         FilePath path = entry.path();
         Hashed found;
         try (Disk.Reader in = open(path)) {
             if (in == null || in.stamp().sizeBytes() != entry.sizeBytes()) {
                 return lookUp(entry);
             }
-            found = hasher.hash(path.value(), in, bytesPerSecond);
+            found = hasher.hash(path.value(), in, bytesPerSecond, progress);
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.FAILED) {
                 Seen seen = disk.stat(path.value());
@@ -191,6 +234,10 @@ final class Contents {
         if (stamp != null) {
             doubt(sha256, stamp);
         }
+        doubtPublished(path, sha256);
+    }
+
+    private void doubtPublished(FilePath path, Sha256 sha256) throws StorageException {
         switching.lock();
         try {
             PublishedFile known = journal.get(path);
@@ -330,27 +377,43 @@ final class Contents {
     /** Returns the digests of a kept file. If the content does not match the file's name, deletes the file and returns null. */
     @Nullable
     PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256) throws StorageException {
+        return digestsOf(file, path, sha256, false, NO_PROGRESS);
+    }
+
+    /** Like {@link #digestsOf(Kept, FilePath, Sha256)}, but always hashes the file, which is about to get its path. */
+    @Nullable
+    PrefixDigests rehash(Kept file, FilePath path, Sha256 sha256, LongConsumer progress) throws StorageException {
+        PrefixDigests content = digestsOf(file, path, sha256, true, progress);
+        if (content != null) {
+            file.refreshed();
+        }
+        return content;
+    }
+
+    /** @param mustHash false if a file that was verified before, and has kept its stamp, is trusted */
+    @Nullable
+    PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256, boolean mustHash, LongConsumer progress)
+            throws StorageException {
         Hashed found = null;
         FileStamp before = file.stamp();
         // Operators may delete kept files to free space.
         try (Disk.Reader in = disk.read(file.place())) {
-            boolean isVerified = in != null && in.stamp().equals(file.stamp());
+            boolean isVerified = !mustHash && in != null && in.stamp().equals(file.stamp());
             PrefixDigests known = isVerified ? digests.find(sha256, file.sizeBytes()) : null;
             if (known != null) {
                 return known;
             }
             if (in != null) {
-                found = hasher.hash(path.value(), in, 0);
+                found = hasher.hash(path.value(), in, 0, progress);
             }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new StorageException(StorageException.Kind.INTERRUPTED, "Hashing " + path + " was interrupted", e);
+            throw interrupted(path, e);
         }
         if (found == null || !found.digests().whole().equals(sha256)) {
             if (found != null) {
                 doubt(sha256, found.stamp());
             }
-            return kept.dropUnlessReplaced(file, before) ? null : digestsOf(file, path, sha256);
+            return kept.dropUnlessReplaced(file, before) ? null : digestsOf(file, path, sha256, mustHash, progress);
         }
         digests.save(found.digests());
         kept.verified(file, before, path, found.stamp());

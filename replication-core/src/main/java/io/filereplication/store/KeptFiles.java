@@ -65,6 +65,7 @@ final class KeptFiles {
         private volatile long modifiedNanos;
         private volatile long inode;
         private volatile Sharing sharing = Sharing.NONE;
+        private volatile boolean isStale;
         /** Null if the file must be hashed before use, for example because an earlier process left it. */
         private volatile @Nullable FileStamp stamp;
         /** Null if an earlier process left the file and the journal does not know it. */
@@ -101,6 +102,19 @@ final class KeptFiles {
 
         Sharing sharing() {
             return sharing;
+        }
+
+        /**
+         * Returns true if the file has lost its path, so that no scrub reads it. It can be read, but must be hashed before it is promised or
+         * registered again.
+         */
+        boolean isStale() {
+            return isStale;
+        }
+
+        /** Called after a hash for the file's own path. */
+        void refreshed() {
+            isStale = false;
         }
 
         /** Returns true if no pull must look at the file before it is published. */
@@ -154,7 +168,7 @@ final class KeptFiles {
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
                 DeletedFile known = deleted.get(name);
                 var unused = put(
-                        name, seen.stamp(), known == null ? null : known.entry().path(), false);
+                        name, seen.stamp(), known == null ? null : known.entry().path(), false, true);
             }
         }
     }
@@ -236,7 +250,7 @@ final class KeptFiles {
     Kept add(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept file = findIntact(name);
+            Kept file = findTrusted(name);
             if (file != null) {
                 disk.delete(Names.inPartial(partialName));
             } else {
@@ -275,7 +289,7 @@ final class KeptFiles {
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept file = findIntact(name);
+            Kept file = findTrusted(name);
             if (file == null) {
                 Seen there = disk.stat(Names.inKept(name));
                 if (there != null && !there.stamp().equals(stamp)) {
@@ -299,15 +313,16 @@ final class KeptFiles {
      *
      * @param path null if another program wrote the file
      * @param isIntact true if the bytes are known to match the name
+     * @param isStale see {@link Kept#isStale}
      */
-    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact)
+    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact, boolean isStale)
             throws StorageException {
         Lock lock = lock(name);
         try {
             Kept file = files.get(name);
-            if (file == null || (isIntact && findIntact(name) == null)) {
+            if (file == null || (isIntact && findTrusted(name) == null)) {
                 linkOnce(from, name, stamp);
-                file = put(name, stamp, path, isIntact);
+                file = put(name, stamp, path, isIntact, isStale);
             }
             // The file was registered until now, so this node may have promised it, at the latest in the current round.
             file.round = round.getAsLong();
@@ -348,6 +363,11 @@ final class KeptFiles {
         return seen != null && seen.stamp().equals(stamp) ? file : null;
     }
 
+    private @Nullable Kept findTrusted(String name) throws StorageException {
+        Kept file = findIntact(name);
+        return file == null || file.isStale ? null : file;
+    }
+
     /** Throws if another program has replaced the file at the path since the last check. */
     private void requireSame(String from, String linked, FileStamp stamp) throws StorageException {
         Seen seen = disk.stat(linked);
@@ -366,7 +386,7 @@ final class KeptFiles {
         try {
             disk.rename(from, Names.inKept(name));
             changes.incrementAndGet();
-            Kept file = put(name, stamp, path, isIntact);
+            Kept file = put(name, stamp, path, isIntact, true);
             file.round = round.getAsLong();
             file.uses++;
             return file;
@@ -376,7 +396,12 @@ final class KeptFiles {
     }
 
     private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact) {
+        return put(name, stamp, path, isIntact, false);
+    }
+
+    private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact, boolean isStale) {
         Kept file = files.computeIfAbsent(name, Kept::new);
+        file.isStale = isStale;
         file.path = path;
         file.sizeBytes = stamp.sizeBytes();
         file.modifiedNanos = stamp.modifiedNanos();
@@ -468,12 +493,12 @@ final class KeptFiles {
     /**
      * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports the promise.
      *
-     * @return the round, or {@link #NEVER} if the file is missing or not verified on this node
+     * @return the round, or {@link #NEVER} if the file is missing, stale or not verified on this node
      */
     long promise(String name) throws StorageException {
         Lock lock = lock(name);
         try {
-            Kept file = findIntact(name);
+            Kept file = findTrusted(name);
             if (file == null) {
                 return NEVER;
             }

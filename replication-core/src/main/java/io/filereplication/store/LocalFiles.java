@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -116,18 +117,31 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Optional<StorageException>> keep(List<Whole> files);
 
     /**
-     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this node. A content
-     * above 1 MiB may have any path. Durable on return.
+     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this node. Reads no
+     * byte, and takes no deleted file. Durable on return.
      *
+     * @param mayLink true if a content above 1 MiB may come from a registered file at another path
      * @return for each file, in order, the round, or -1 if the file is not complete on this node
      */
-    List<Long> hold(List<FileEntry> files) throws StorageException;
+    List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException;
+
+    /**
+     * Hashes this node's copies of the entry's content until one is intact, which {@link #hold} then promises. A content above 1 MiB may have
+     * any path. Damaged copies are no longer used, and published ones get a pull.
+     *
+     * @param progress gets the length of each piece that was read
+     * @return false if the bytes must be received
+     */
+    boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException;
 
     /** Number of bytes of the entry's content received so far. */
     long received(FileEntry entry) throws StorageException;
 
-    /** Returns true if the entry's bytes are kept without a path, and need no {@link #receive} before they are published. Does not check the disk. From memory. */
+    /** Returns true if the entry's bytes are kept without a path, and a view may link them. Does not check the disk. From memory. */
     boolean isKept(FileEntry entry);
+
+    /** Like {@link #isKept}, but false for a deleted or replaced file, which {@link #receive} must hash before it is published again. */
+    boolean isPublishable(FileEntry entry);
 
     /** Moves kept files to their paths in one step. The paths must differ. Checks the manifest again for each file. */
     Changed publish(List<FileEntry> files);
@@ -225,7 +239,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<DeletedFile> deleted(String prefix);
 
     /**
-     * Keeps a deleted file, so that it can be registered again. Hashes the file if an earlier process left it.
+     * Keeps a deleted file, so that it can be registered again. Hashes the file.
      *
      * @throws StorageException if the bytes are gone
      */

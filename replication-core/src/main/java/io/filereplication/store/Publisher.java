@@ -147,6 +147,7 @@ final class Publisher {
     private List<Publishing> choose(List<Publishing> files) {
         Map<FilePath, Publishing> chosen = new LinkedHashMap<>();
         for (Publishing file : files) {
+            file.readStamp();
             file.outcome = file.outcome == null ? rejection(file.entry) : file.outcome;
             if (file.outcome == null && chosen.putIfAbsent(file.entry.path(), file) != null) {
                 throw new IllegalArgumentException(
@@ -421,7 +422,11 @@ final class Publisher {
             this.entry = entry;
             this.name = Names.of(entry);
             this.bytes = kept.use(name);
-            this.stamp = bytes == null ? null : bytes.stamp();
+        }
+
+        /** Requires the lock of the switch, because verified bytes replace a kept file under that lock. */
+        void readStamp() {
+            stamp = bytes == null ? null : bytes.stamp();
         }
 
         /** Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths. */

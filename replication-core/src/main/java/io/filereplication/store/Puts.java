@@ -220,10 +220,10 @@ final class Puts {
             try {
                 FileStamp stamp = out.sync();
                 out.close();
+                // If the path has a damaged file of this content, its pull publishes these bytes instead.
+                var unused = contents.rehashPublished(path, sha256(), Contents.NO_PROGRESS);
                 digests.save(content);
-                Kept file = reuse.isShared(path, sha256())
-                        ? reuse.replace(name, keptName, path, stamp)
-                        : kept.add(name, keptName, path, stamp);
+                Kept file = reuse.keepVerified(name, keptName, path, stamp);
                 synced = new Durable(file, path, sha256(), sizeBytes());
                 nameChange = kept.lastChange();
             } catch (StorageException e) {
@@ -486,7 +486,7 @@ final class Puts {
 
     private Kept linkOrCopy(FilePath path, String name, FileStamp stamp, Sha256 content) throws StorageException {
         try {
-            return kept.link(path.value(), name, stamp, path, true);
+            return kept.link(path.value(), name, stamp, path, true, false);
         } catch (StorageException e) {
             if (e.kind() != StorageException.Kind.NO_LINKS) {
                 throw e;
@@ -553,7 +553,8 @@ final class Puts {
         Kept file = kept.use(name);
         PrefixDigests content = null;
         try {
-            PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
+            PrefixDigests found =
+                    file == null ? null : contents.rehash(file, entry.path(), entry.sha256(), Contents.NO_PROGRESS);
             // The promise also protects the bytes if this process ends.
             content = kept.promise(name) == KeptFiles.NEVER ? null : found;
         } finally {

@@ -105,7 +105,9 @@ final class Receiver {
         }
         KeptCopy copy = null;
         try {
-            PrefixDigests content = contents.digestsOf(found, entry.path(), entry.sha256());
+            PrefixDigests content = found.isStale()
+                    ? contents.rehash(found, entry.path(), entry.sha256(), Contents.NO_PROGRESS)
+                    : contents.digestsOf(found, entry.path(), entry.sha256());
             if (content != null && reuse.separate(entry, found)) {
                 copy = new KeptCopy(entry, found, content);
             }
@@ -188,7 +190,7 @@ final class Receiver {
             try {
                 partial.commit(content, stamp -> {
                     digests.save(content);
-                    added = kept.add(name, name, partial.entry().path(), stamp);
+                    added = reuse.keepVerified(name, name, partial.entry().path(), stamp);
                 });
             } catch (StorageException e) {
                 disk.deleteAfter(e, Names.inPartial(name));

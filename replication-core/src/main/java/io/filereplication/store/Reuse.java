@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.locks.Lock;
+import java.util.function.LongConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -100,15 +101,15 @@ final class Reuse {
 
     // Sources.
 
-    /** Returns the published and kept files that have the content according to memory. */
-    private List<Source> sources(Part part) throws StorageException {
+    /** Returns the published and kept files that have the content according to memory. {@code counts} selects the kept ones. */
+    private List<Source> sources(Part part, Predicate<Kept> counts) throws StorageException {
         List<PublishedFile> published = new ArrayList<>();
         List<Kept> unpublished = new ArrayList<>();
         FilePath path = part.path();
         if (path == null) {
             journal.withContent(part.sha256()).limit(MAX_SOURCES).forEach(published::add);
             kept.withContent(part.sha256())
-                    .filter(file -> file.stamp() != null)
+                    .filter(file -> file.stamp() != null && counts.test(file))
                     .limit(MAX_SOURCES)
                     .forEach(unpublished::add);
         } else {
@@ -117,7 +118,7 @@ final class Reuse {
                 published.add(file);
             }
             Kept copy = kept.get(Names.of(path, part.sha256()));
-            if (copy != null) {
+            if (copy != null && counts.test(copy)) {
                 unpublished.add(copy);
             }
         }
@@ -156,19 +157,10 @@ final class Reuse {
         return false;
     }
 
-    /** Returns true if {@code path} can get its kept file only if another published path loses it. */
-    boolean isShared(FilePath path, Sha256 sha256) throws StorageException {
-        Kept file = kept.get(Names.of(path, sha256));
-        return file != null
-                && ContentIndex.covers(file.sizeBytes())
-                && isPublishedElsewhere(path, sha256, file.inode(), other -> true)
-                && !isAt(path, file.inode());
-    }
-
     // Hard links.
 
     /**
-     * Keeps the content of {@code entry} as a hard link to any file that has it. Reads no byte. The result is in use until it is released.
+     * Keeps the content of {@code entry} as a hard link to a published or registered file that has it. Reads no byte. The result is in use until it is released.
      *
      * @return null if the file is small, no source is trusted, or none can be linked
      */
@@ -184,12 +176,24 @@ final class Reuse {
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing) throws StorageException {
+        return link(content, path, sharing, this::isRegistered);
+    }
+
+    /** Nothing reads other kept files, so they may have been damaged long ago. */
+    private boolean isRegistered(Kept file) {
+        FilePath path = file.path();
+        FileEntry registered = path == null ? null : parts.manifest().get(path);
+        return registered != null && !file.isStale() && registered.sha256().equals(file.sha256());
+    }
+
+    private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)
+            throws StorageException {
         if (!ContentIndex.covers(content.sizeBytes())) {
             return null;
         }
         // The second pass finds a source that a switch has renamed meanwhile.
         for (int pass = 0; pass < 2; pass++) {
-            for (Source source : sources(content)) {
+            for (Source source : sources(content, counts)) {
                 try {
                     Seen seen = disk.stat(source.place());
                     Kept file = seen != null && seen.stamp().equals(source.stamp())
@@ -219,10 +223,10 @@ final class Reuse {
         if (!ContentIndex.covers(entry.sizeBytes())) {
             return false;
         }
-        if (sources(whole(entry)).isEmpty()) {
-            verifyKeptSource(entry);
-        }
         Kept linked = link(entry);
+        if (linked == null) {
+            linked = linkHashed(entry, Contents.NO_PROGRESS);
+        }
         if (linked != null) {
             kept.release(linked);
             return true;
@@ -230,15 +234,17 @@ final class Reuse {
         return build(entry, List.of(whole(entry))) || build(entry, takeRecipe(entry));
     }
 
-    /** Hashes the files of this content that an earlier process has kept, until one is intact. */
-    private void verifyKeptSource(FileEntry entry) throws StorageException {
+    /** Hashes the kept files of this content until one is intact, and links that one. The result is in use until it is released. */
+    private @Nullable Kept linkHashed(FileEntry entry, LongConsumer progress) throws StorageException {
         for (Kept candidate :
                 kept.withContent(entry.sha256()).limit(MAX_SOURCES).toList()) {
             FilePath path = candidate.path();
             Kept file = path == null ? null : kept.use(candidate.name());
             try {
-                if (path != null && file != null && contents.digestsOf(file, path, entry.sha256()) != null) {
-                    return;
+                if (path != null
+                        && file != null
+                        && contents.digestsOf(file, path, entry.sha256(), true, progress) != null) {
+                    return link(whole(entry), entry.path(), Sharing.UNDECIDED, file::equals);
                 }
             } catch (StorageException e) {
                 if (e.kind() == StorageException.Kind.INTERRUPTED) {
@@ -249,6 +255,41 @@ final class Reuse {
                 if (file != null) {
                     kept.release(file);
                 }
+            }
+        }
+        return null;
+    }
+
+    /** See {@link LocalFiles#rehash}. */
+    boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
+        if (contents.rehashPublished(entry.path(), entry.sha256(), progress)) {
+            return true;
+        }
+        // A damaged file becomes doubtful under all its names, so each turn gets another one.
+        for (int turn = 0; turn <= MAX_SOURCES; turn++) {
+            Kept own = kept.use(Names.of(entry));
+            Kept file = own == null ? link(entry) : own;
+            if (file == null) {
+                break;
+            }
+            try {
+                if (contents.rehash(file, entry.path(), entry.sha256(), progress) != null) {
+                    return kept.promise(file.name()) != KeptFiles.NEVER;
+                }
+            } catch (StorageException e) {
+                kept.doubt(file.name());
+                contents.doubt(entry.sha256(), new FileStamp(file.sizeBytes(), file.modifiedNanos(), file.inode()));
+                throw e;
+            } finally {
+                kept.release(file);
+            }
+        }
+        Kept linked = linkHashed(entry, progress);
+        try {
+            return linked != null && kept.promise(linked.name()) != KeptFiles.NEVER;
+        } finally {
+            if (linked != null) {
+                kept.release(linked);
             }
         }
     }
@@ -402,7 +443,7 @@ final class Reuse {
     private @Nullable Opened open(Part part) throws StorageException {
         // The second pass finds a source that a switch has renamed meanwhile.
         for (int pass = 0; pass < 2; pass++) {
-            for (Source source : sources(part)) {
+            for (Source source : sources(part, any -> true)) {
                 try {
                     Disk.Reader in = disk.read(source.place());
                     if (in != null && in.stamp().equals(source.stamp())) {
@@ -483,9 +524,15 @@ final class Reuse {
         }
     }
 
-    /** Keeps the durable file {@code partial/PARTIAL} in place of a hard link. The result is in use until it is released. */
-    Kept replace(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
-        // A running switch may have read the stamp of the link.
+    /** Keeps the durable file {@code partial/PARTIAL}, which was just hashed, in place of any older copy. The result is in use until it is released. */
+    Kept keepVerified(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
+        return kept.get(name) == null
+                ? kept.add(partialName, name, path, stamp)
+                : replace(partialName, name, path, stamp);
+    }
+
+    private Kept replace(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
+        // A running switch may have read the stamp of the older file.
         parts.switching().lock();
         try {
             return kept.replace(partialName, name, path, stamp);

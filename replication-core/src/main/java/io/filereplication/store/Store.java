@@ -35,6 +35,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -524,7 +525,7 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public List<Long> hold(List<FileEntry> files) throws StorageException {
+    public List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
             // Read first: a file that loses its path after this moment is kept as if it had been promised in this round
@@ -534,8 +535,9 @@ public final class Store implements LocalFiles {
             if (round < 0 && contents.lookUp(file) == Presence.HERE) {
                 round = before;
             }
-            // The file may have lost its path between the two checks.
-            round = round < 0 ? linkAndPromise(file) : round;
+            if (round < 0 && mayLink) {
+                round = linkAndPromise(file);
+            }
             if (round >= 0) {
                 reuse.held(file);
             }
@@ -543,6 +545,11 @@ public final class Store implements LocalFiles {
         }
         kept.sync();
         return rounds;
+    }
+
+    @Override
+    public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
+        return reuse.rehash(entry, progress);
     }
 
     private long linkAndPromise(FileEntry entry) throws StorageException {
@@ -569,7 +576,17 @@ public final class Store implements LocalFiles {
     @Override
     public boolean isKept(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.stamp() != null && file.sizeBytes() == entry.sizeBytes() && file.isDecided();
+        return file != null && isKept(file, entry);
+    }
+
+    private static boolean isKept(Kept file, FileEntry entry) {
+        return file.stamp() != null && file.sizeBytes() == entry.sizeBytes() && file.isDecided();
+    }
+
+    @Override
+    public boolean isPublishable(FileEntry entry) {
+        Kept file = kept.get(Names.of(entry));
+        return file != null && !file.isStale() && isKept(file, entry);
     }
 
     @Override

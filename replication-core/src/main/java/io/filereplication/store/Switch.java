@@ -443,7 +443,7 @@ final class Switch {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
             try {
-                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.isIntact()));
+                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.isIntact(), true));
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.NO_LINKS) {
                     throw e;

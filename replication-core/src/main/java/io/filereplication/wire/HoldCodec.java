@@ -18,7 +18,7 @@ import java.util.TreeMap;
  *
  * <pre>
  * The request has the header of a range request, with kind 10. Then for each file:
- *   0        length of the path      2 bytes, p, 1 to 3,072
+ *   0        length of the path      2 bytes, p, 1 to 3,072; plus 0x8000 if the holder may trust a registered file
  *   2        path                    p bytes, UTF-8
  *   2 + p    digest                 32 bytes, SHA-256 of the whole file
  *  34 + p    size                    8 bytes
@@ -34,6 +34,9 @@ import java.util.TreeMap;
 final class HoldCodec {
     /** Bytes per file in the response. */
     static final int RESPONSE_BYTES = 1 + 8 + 8;
+
+    /** Builds up to 0.3.0 take this bit for a part of the length, and so reject the request as malformed. */
+    private static final int MAY_TRUST = 0x8000;
 
     private static final State[] STATES = State.values();
     private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1;
@@ -65,7 +68,7 @@ final class HoldCodec {
 
     private static void write(FileToHold file, ByteBuffer out) {
         byte[] path = file.path().toUtf8();
-        out.putShort((short) path.length).put(path);
+        out.putShort((short) (path.length | (file.mayTrust() ? MAY_TRUST : 0))).put(path);
         file.sha256().write(out);
         out.putLong(file.sizeBytes());
         out.put((byte) file.attributes().asMap().size());
@@ -94,7 +97,8 @@ final class HoldCodec {
 
     private static FileToHold read(FieldReader fields) throws WireException {
         try {
-            FilePath path = FilePath.ofUtf8(fields.bytes(fields.u16()));
+            int lengthAndFlag = fields.u16();
+            FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlag & ~MAY_TRUST));
             Sha256 sha256 = fields.sha256();
             long sizeBytes = fields.i64();
             Map<String, String> attributes = new TreeMap<>();
@@ -102,7 +106,7 @@ final class HoldCodec {
                 String key = fields.text(fields.u8());
                 attributes.put(key, fields.text(fields.u16()));
             }
-            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes));
+            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), (lengthAndFlag & MAY_TRUST) != 0);
         } catch (IllegalArgumentException e) {
             throw WireException.malformed("A request to hold files has an invalid file: " + e.getMessage());
         }

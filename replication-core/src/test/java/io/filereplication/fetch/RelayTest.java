@@ -68,7 +68,7 @@ final class RelayTest extends FetchFixture {
 
         assertThat(store.files().open(entry.path(), entry.sha256(), entry.sizeBytes()))
                 .isInstanceOf(LocalFiles.Opening.NotHere.class);
-        assertThat(store.files().hold(List.of(entry))).containsExactly(-1L);
+        assertThat(store.files().hold(List.of(entry), true)).containsExactly(-1L);
     }
 
     @Test

@@ -330,7 +330,7 @@ class WriteQuorumTest {
         hasRound(B, manifest.round());
         List<CompletableFuture<Long>> bulk = new ArrayList<>();
         for (int i = 0; i < 3_000; i++) {
-            bulk.add(holders.holdInBulk(List.of(file(10)), 0));
+            bulk.add(holders.hold(List.of(file(10)), 0, file -> true, true));
         }
         bulk.add(holders.hold(Collections.nCopies(3_000, file(10)), 0, true));
         CompletableFuture<Integer> requests =

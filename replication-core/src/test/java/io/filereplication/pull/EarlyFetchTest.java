@@ -220,6 +220,19 @@ class EarlyFetchTest {
     }
 
     @Test
+    void theOriginOfTheRegisteredContentHoldsItDespiteItsFilter() {
+        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
+            picky.files.put(PATH, SMALL);
+            picky.manifest.register(PATH, SMALL, OneNode.SELF);
+            picky.run();
+
+            assertThat(picky.puller.hold(A, List.of(file(SMALL), file(LARGE))))
+                    .extracting(HoldAnswer::state)
+                    .containsExactly(State.HELD, State.NOT_WANTED);
+        }
+    }
+
+    @Test
     void nothingIsPromisedBeforeTheOwnSessionIsOpen() {
         try (OneNode starting = new OneNode()) {
             starting.fetcher.has(A, SMALL);

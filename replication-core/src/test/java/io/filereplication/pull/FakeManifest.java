@@ -42,6 +42,25 @@ final class FakeManifest extends MapManifest {
         return entry;
     }
 
+    /** Registers the present content of {@code path} again. */
+    FileEntry registerAgain(FilePath path, Attributes attributes) {
+        FileEntry old = get(path);
+        long index = appliedIndex() + 1;
+        FileEntry entry = new FileEntry(
+                path,
+                old.sha256(),
+                old.sizeBytes(),
+                old.originNodeId(),
+                old.createdAt(),
+                attributes,
+                old.contentLsn(),
+                new Lsn(index, 0));
+        put(entry);
+        listener.attributesChanged(entry);
+        applyUpTo(index);
+        return entry;
+    }
+
     void delete(FilePath path) {
         deleteAt(appliedIndex() + 1, path);
     }

@@ -7,6 +7,7 @@ import static io.filereplication.pull.OneNode.SELF;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -16,6 +17,7 @@ import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -206,6 +208,30 @@ class PullerPromisesTest {
             picky.started();
             picky.fetcher.has(A, CONTENT);
             FileEntry entry = picky.manifest.register(PATH, CONTENT, A);
+            picky.run();
+            picky.assertHere(entry);
+        }
+    }
+
+    @Test
+    void newAttributesBeginAndEndAPullButRemoveNoPublishedFile() {
+        Attributes hot = Attributes.of(Map.of("tier", "hot"));
+        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> attributes.equals(hot)))) {
+            picky.started();
+            picky.manifest.register(PATH, CONTENT, A);
+            picky.manifest.registerAgain(PATH, hot);
+            picky.run();
+            assertThat(picky.puller.failures(1)).hasSize(1);
+
+            picky.manifest.registerAgain(PATH, Attributes.NONE);
+            assertThat(picky.puller.failures(1)).isEmpty();
+
+            picky.fetcher.has(A, CONTENT);
+            FileEntry entry = picky.manifest.registerAgain(PATH, hot);
+            picky.run();
+            picky.assertHere(entry);
+
+            picky.manifest.registerAgain(PATH, Attributes.NONE);
             picky.run();
             picky.assertHere(entry);
         }

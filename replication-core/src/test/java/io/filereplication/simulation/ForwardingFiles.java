@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Local files that do what others do: the ground of those that do one thing otherwise. */
@@ -112,8 +113,18 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public List<Long> hold(List<FileEntry> whole) throws StorageException {
-        return files.hold(whole);
+    public List<Long> hold(List<FileEntry> whole, boolean mayLink) throws StorageException {
+        return files.hold(whole, mayLink);
+    }
+
+    @Override
+    public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
+        return files.rehash(entry, progress);
+    }
+
+    @Override
+    public boolean isPublishable(FileEntry entry) {
+        return files.isPublishable(entry);
     }
 
     @Override

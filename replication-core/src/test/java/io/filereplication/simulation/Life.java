@@ -454,7 +454,7 @@ final class Life {
         Set<NodeId> voters = voters();
         FileToHold toHold = new FileToHold(file.path(), file.sha256(), file.sizeBytes(), Attributes.NONE);
         var unused = Objects.requireNonNull(holders)
-                .holdInBulk(List.of(toHold), world.copies())
+                .hold(List.of(toHold), world.copies(), any -> true, true)
                 .whenComplete((round, failure) -> kernel.spawn(process, "register", () -> {
                     if (failure != null) {
                         world.checks().violated(node, String.valueOf(failure.getMessage()));

@@ -212,7 +212,8 @@ final class CollectorTest {
 
     private long hold(FileEntry file) {
         try {
-            return store.hold(List.of(file)).get(0);
+            assertThat(store.rehash(file, bytes -> {})).isTrue();
+            return store.hold(List.of(file), false).get(0);
         } catch (StorageException e) {
             throw new AssertionError(e);
         }

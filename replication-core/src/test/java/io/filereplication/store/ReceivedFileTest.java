@@ -20,6 +20,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -59,26 +60,22 @@ final class ReceivedFileTest {
                     }
                 }
             }
-
-            @Override
-            public boolean delete(String name) throws StorageException {
-                if (name.endsWith("/put-1")) {
-                    // The put holds the lock of the file's name, so the publisher has to wait.
-                    mayRename.countDown();
-                    while (publisher[0].getState() != Thread.State.WAITING) {
-                        Thread.onSpinWait();
-                    }
-                }
-                return super.delete(name);
-            }
         });
         keep(store, entry, content);
         publisher[0] = new Thread(() -> store.publish(List.of(entry)));
         publisher[0].start();
         isDue.await();
-        put(store, "a", content).close();
+        FutureTask<PendingFile> putting = new FutureTask<>(() -> put(store, "a", content));
+        Thread putter = new Thread(putting);
+        putter.start();
+        while (!putting.isDone() && putter.getState() != Thread.State.WAITING) {
+            Thread.onSpinWait();
+        }
+        mayRename.countDown();
+        putting.get().close();
         publisher[0].join();
         assertThat(disk.bytes("a")).isEqualTo(content);
+        assertThat(store.lookUp(entry)).as("the journal has the file's stamp").isEqualTo(LocalFiles.Presence.HERE);
     }
 
     /** The disk is full when the file gets its path, and still full at the next start. */
@@ -203,7 +200,7 @@ final class ReceivedFileTest {
         fixture.pull(store, "a", content, 1);
         removesOnce.set(store);
 
-        List<Long> rounds = store.hold(List.of(entry));
+        List<Long> rounds = store.hold(List.of(entry), true);
         fixture.now = fixture.now.plus(Collector.RESTORABLE.multipliedBy(2));
         store.collect();
 
@@ -226,7 +223,7 @@ final class ReceivedFileTest {
         });
         fails[0] = true;
         keep(store, entry, content);
-        assertThat(store.hold(List.of(entry))).containsExactly(fixture.manifest.round());
+        assertThat(store.hold(List.of(entry), true)).containsExactly(fixture.manifest.round());
         fails[0] = false;
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
                 .extracting(LocalFiles.Outcome::result)

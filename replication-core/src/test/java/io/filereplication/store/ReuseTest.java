@@ -101,7 +101,7 @@ final class ReuseTest {
     }
 
     private boolean hold(FileEntry entry) throws StorageException {
-        return store.hold(List.of(entry)).get(0) >= 0;
+        return store.hold(List.of(entry), true).get(0) >= 0;
     }
 
     private void move(FileEntry from, FileEntry to) throws StorageException {

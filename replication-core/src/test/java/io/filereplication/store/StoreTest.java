@@ -582,7 +582,7 @@ final class StoreTest {
             try (PendingFile file = put.finish()) {
                 assertThat(served(store, entry)).isEqualTo(TWO);
                 assertThat(store.isKept(entry)).isFalse();
-                assertThat(store.hold(List.of(entry))).containsExactly(-1L);
+                assertThat(store.hold(List.of(entry), true)).containsExactly(-1L);
                 file.sync();
                 assertThat(served(store, entry)).isEqualTo(TWO);
                 assertThat(store.isKept(entry)).isTrue();

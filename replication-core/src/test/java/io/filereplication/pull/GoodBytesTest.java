@@ -1,0 +1,236 @@
+package io.filereplication.pull;
+
+import static io.filereplication.pull.OneNode.A;
+import static io.filereplication.pull.OneNode.PATH;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
+import io.filereplication.HoldAnswer;
+import io.filereplication.HoldAnswer.State;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PendingFile;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A copy with unnoticed damage never takes the place of bytes that a caller has supplied. */
+class GoodBytesTest {
+    private static final int SMALL = 10;
+    private static final int LARGE = (1 << 20) + 1;
+    private static final FilePath OTHER = FilePath.of("other");
+
+    private final OneNode node = new OneNode().started();
+    private byte[] content = {};
+
+    @AfterEach
+    void leavesNothingOpen() {
+        node.close();
+    }
+
+    private void publish(FilePath path, int size) {
+        content = new byte[size];
+        node.fetcher.has(A, content);
+        node.manifest.register(path, content, A);
+        node.run();
+        node.fetcher.asked.clear();
+    }
+
+    private void damage(FilePath path, int size, boolean isDeleted) {
+        publish(path, size);
+        node.files.rot(path);
+        if (isDeleted) {
+            node.manifest.delete(path);
+            node.run();
+        }
+    }
+
+    private FileToHold file() {
+        return new FileToHold(PATH, FakeManifest.digest(content), content.length, Attributes.NONE);
+    }
+
+    private HoldAnswer request(FileToHold file) {
+        return node.puller.hold(A, List.of(file)).get(0);
+    }
+
+    private State hold(FileToHold file) {
+        request(file);
+        node.run();
+        return request(file).state();
+    }
+
+    /** The origin is lost after the commit. */
+    private void assertSurvivesTheOrigin() {
+        node.fetcher.lose(A, content);
+        FileEntry entry = node.manifest.get(PATH) == null
+                ? node.manifest.register(PATH, content, A)
+                : node.manifest.registerAgain(PATH, Attributes.NONE);
+        node.advance(Duration.ofSeconds(5));
+        node.assertHere(entry);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        SMALL + ", true, true",
+        SMALL + ", true, false",
+        LARGE + ", true, true",
+        LARGE + ", true, false",
+        LARGE + ", false, true",
+        LARGE + ", false, false"
+    })
+    void aHolderFetchesInPlaceOfADamagedCopy(int size, boolean isSamePath, boolean isDeleted) {
+        damage(isSamePath ? PATH : OTHER, size, isDeleted);
+
+        assertThat(hold(file())).isEqualTo(State.HELD);
+
+        assertSurvivesTheOrigin();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, true", "false, false"})
+    void aHolderFetchesNothingIfItsCopyIsIntact(boolean isSamePath, boolean isDeleted) {
+        FilePath path = isSamePath ? PATH : OTHER;
+        publish(path, LARGE);
+        if (isDeleted) {
+            node.manifest.delete(path);
+            node.run();
+        }
+
+        assertThat(hold(file())).isEqualTo(State.HELD);
+
+        assertThat(node.fetcher.asked).isEmpty();
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aHolderFetchesInPlaceOfAnUnreadableCopy() {
+        publish(PATH, LARGE);
+        node.files.disk.failReads(PATH.value()::equals);
+
+        hold(file());
+        node.advance(Duration.ofSeconds(5));
+
+        assertThat(node.fetcher.asked).isNotEmpty();
+    }
+
+    @Test
+    void aMoveTrustsARegisteredFileAtOnce() {
+        publish(OTHER, LARGE);
+
+        assertThat(request(file().trusting()).state()).isEqualTo(State.HELD);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aMoveTrustsNoDeletedFile(boolean isSamePath) {
+        damage(isSamePath ? PATH : OTHER, LARGE, true);
+
+        assertThat(hold(file().trusting())).isEqualTo(State.HELD);
+
+        assertSurvivesTheOrigin();
+    }
+
+    /** A put that had to wait for a hash in each round might never end. */
+    @Test
+    void oneHashServesAllRoundsOfAPutButNotTheNextPut() {
+        publish(PATH, LARGE);
+        hold(file());
+        node.manifest.round(9);
+        assertThat(request(file())).isEqualTo(HoldAnswer.held(9, LARGE));
+
+        node.manifest.registerAgain(PATH, Attributes.NONE);
+        node.files.rot(PATH);
+
+        assertThat(hold(file())).isEqualTo(State.HELD);
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aHashThatEndsAfterTheRegistrationOrLongAgoServesNoPut() {
+        publish(PATH, LARGE);
+        request(file());
+        node.manifest.registerAgain(PATH, Attributes.NONE);
+        node.run();
+        assertThat(request(file()).state()).isEqualTo(State.FETCHING);
+
+        node.advance(Duration.ofHours(2));
+        assertThat(request(file()).state()).isEqualTo(State.FETCHING);
+    }
+
+    /** Otherwise the put would give up a member that hashes a huge file. */
+    @Test
+    void hashedBytesCountAsProgress() {
+        damage(OTHER, LARGE, true);
+        List<HoldAnswer> beforeFetch = new ArrayList<>();
+        node.fetcher.hook = () -> beforeFetch.add(request(file()));
+
+        hold(file());
+
+        assertThat(beforeFetch).containsExactly(HoldAnswer.fetching(LARGE));
+    }
+
+    @ParameterizedTest
+    @CsvSource({SMALL + ", true", LARGE + ", true", LARGE + ", false"})
+    void aMemberThatHeldNothingPublishesNoDamagedDeletedFile(int size, boolean isSamePath) {
+        damage(isSamePath ? PATH : OTHER, size, true);
+
+        FileEntry entry = node.manifest.register(PATH, content, A);
+        try (PinnedFiles view = node.puller.pin(List.of(entry))) {
+            assertThat(view.firstMissing()).isEqualTo(entry);
+        }
+        node.run();
+
+        node.assertHere(entry);
+    }
+
+    @ParameterizedTest
+    @CsvSource({SMALL + ", true", SMALL + ", false", LARGE + ", true", LARGE + ", false"})
+    void theOriginPublishesTheBytesOfItsPut(int size, boolean isDeleted) {
+        damage(PATH, size, isDeleted);
+        node.fetcher.lose(A, content);
+
+        node.files.put(PATH, content);
+
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aPutReplacesAKeptCopyThatWasIntactAtItsLastHash() {
+        publish(PATH, SMALL);
+        node.manifest.delete(PATH);
+        node.run();
+        hold(file());
+        node.files.disk.rot(
+                ".filereplication/kept/" + node.files.disk.ownNames("kept").get(0), 0);
+
+        node.files.put(PATH, content);
+
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aFileThatIsRegisteredInPlaceIsNotReplacedByItsDeletedCopy() throws Exception {
+        damage(PATH, SMALL, true);
+        node.files.write(PATH, content);
+
+        try (PendingFile unused = node.files.files().keepPlaced(PATH)) {
+            assertSurvivesTheOrigin();
+        }
+    }
+
+    @Test
+    void aDamagedFileIsNotRestored() {
+        damage(PATH, SMALL, true);
+        LocalFiles files = node.files.files();
+
+        assertThatThrownBy(() -> files.keepDeleted(files.deleted("").get(0))).hasMessageContaining("no longer kept");
+    }
+}
