@@ -2,6 +2,7 @@ package io.filereplication.cli;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.client.S3Files;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupCheck;
 import io.filereplication.node.backup.BackupCheck.Found;
@@ -184,7 +185,7 @@ final class BackupRestore {
         FileEntry present = pair.present();
         if (present != null
                 && present.hasContentOf(pair.wanted())
-                && present.attributes().equals(pair.wanted().attributes())) {
+                && S3Files.hasAttributes(present, pair.wanted().attributes())) {
             unconfirmed.add(pair);
             if (unconfirmed.size() == PAGE) {
                 confirm(puts);

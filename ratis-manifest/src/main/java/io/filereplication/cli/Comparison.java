@@ -7,6 +7,7 @@ import io.filereplication.Sha256;
 import io.filereplication.cli.Inventory.Registered;
 import io.filereplication.cli.SourceTree.Role;
 import io.filereplication.cli.SourceTree.Source;
+import io.filereplication.client.S3Files;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.DataInput;
@@ -219,7 +220,7 @@ final class Comparison implements AutoCloseable {
         }
         boolean isSame = sha256 != null
                 && file.entry().hasContent(sha256, source.stamp().sizeBytes())
-                && file.entry().attributes().equals(rules.attributes);
+                && S3Files.hasAttributes(file.entry(), rules.attributes);
         Action action =
                 !isSame ? Action.CHANGED : file.isLacking() || rules.putsUnchanged ? Action.AGAIN : Action.UNCHANGED;
         add(new Step(action, position, source.path(), source, file, sha256));

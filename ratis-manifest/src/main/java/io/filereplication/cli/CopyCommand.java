@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.cli.RegisteredFiles.Name;
+import io.filereplication.client.S3Files;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.node.control.CommandFailure;
@@ -14,9 +15,11 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -169,6 +172,32 @@ abstract class CopyCommand extends ControlCommand {
                 plan(source, target, isInto, files, steps, parking);
             }
             check(steps, hasFiles, target, files, parts);
+            if (recursive) {
+                planFolders(target == null ? "" : target.prefix(), files, parts);
+            }
+        }
+    }
+
+    /** Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created. */
+    private void planFolders(String directory, RegisteredFiles files, Parts parts) throws CommandFailure, IOException {
+        Set<String> planned = new HashSet<>();
+        for (Name source : sources.values()) {
+            for (FileEntry marker :
+                    source.prefix().equals(directory) ? List.<FileEntry>of() : files.folders(source.prefix())) {
+                String folder = directory
+                        + S3Files.folder(marker.path())
+                                .substring(source.prefix().length());
+                FilePath to = folder.isEmpty() || folder.startsWith(".") ? null : Paths.file(S3Files.marker(folder));
+                if (to != null && planned.add(folder) && files.file(to) == null) {
+                    parts.add(
+                            isMove
+                                    ? Operation.move(marker, to)
+                                    : Operation.copy(
+                                            marker, to, marker.attributes().asMap()));
+                } else if (isMove) {
+                    parts.add(Operation.delete(marker.path()));
+                }
+            }
         }
     }
 
@@ -291,7 +320,7 @@ abstract class CopyCommand extends ControlCommand {
         FileEntry from = step.from();
         boolean isEqual = present != null
                 && present.hasContent(from.sha256(), from.sizeBytes())
-                && present.attributes().equals(from.attributes());
+                && S3Files.hasAttributes(present, from.attributes());
         if (present != null && !isEqual && !force) {
             throw new CommandFailure(
                     ExitCode.REFUSED,

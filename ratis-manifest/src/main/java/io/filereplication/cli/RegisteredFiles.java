@@ -3,6 +3,7 @@ package io.filereplication.cli;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.Inventory.Registered;
+import io.filereplication.client.S3Files;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.node.control.CommandFailure;
@@ -113,6 +114,20 @@ final class RegisteredFiles {
      */
     long below(String prefix, Commit.Results<FileEntry> each) throws CommandFailure, IOException {
         return inventory(InventoryProto.newBuilder().setPrefix(prefix).build(), file -> each.accept(file.entry()));
+    }
+
+    /** Returns the markers of the S3 folders in a directory, with its own. A bucket is no folder: only S3 deletes its marker. */
+    List<FileEntry> folders(String prefix) throws CommandFailure, IOException {
+        List<FileEntry> markers = new ArrayList<>();
+        if (!prefix.isEmpty()) {
+            long unused = below(S3Files.marker(prefix), marker -> {
+                String folder = S3Files.folder(marker.path());
+                if (folder.endsWith("/") && folder.indexOf('/') < folder.length() - 1) {
+                    markers.add(marker);
+                }
+            });
+        }
+        return markers;
     }
 
     /** Like {@link #below}, for any request. */

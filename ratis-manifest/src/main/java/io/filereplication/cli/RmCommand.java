@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.RegisteredFiles.Name;
 import io.filereplication.node.control.CommandFailure;
@@ -169,7 +170,14 @@ final class RmCommand extends ControlCommand {
             for (Name name = names.next(); name != null; name = names.next()) {
                 if (files.file(name) != null) {
                     parts.add(Operation.delete(name.path()));
-                } else if (files.below(name.prefix(), entry -> parts.add(Operation.delete(entry.path()))) == 0) {
+                    continue;
+                }
+                List<FileEntry> folders = files.folders(name.prefix());
+                for (FileEntry marker : folders) {
+                    parts.add(Operation.delete(marker.path()));
+                }
+                if (files.below(name.prefix(), entry -> parts.add(Operation.delete(entry.path()))) == 0
+                        && folders.isEmpty()) {
                     foundNothing(name, files);
                 }
             }

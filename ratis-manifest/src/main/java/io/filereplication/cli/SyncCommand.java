@@ -100,6 +100,9 @@ final class SyncCommand extends ControlCommand {
                                 + " --force");
             }
             int code = isDryRun ? ExitCode.OK.number() : change.commit(commit, true, entry -> {});
+            if (deletes && !isDryRun && code == ExitCode.OK.number()) {
+                code = change.deleteFolders();
+            }
             if (output.json || !output.quiet || isDryRun) {
                 printSteps(change.comparison());
                 printSummary(change);

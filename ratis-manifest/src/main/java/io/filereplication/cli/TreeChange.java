@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
@@ -7,8 +8,10 @@ import io.filereplication.cli.Comparison.Action;
 import io.filereplication.cli.Comparison.Step;
 import io.filereplication.cli.Inventory.Registered;
 import io.filereplication.cli.SourceTree.Source;
+import io.filereplication.client.S3Files;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -166,21 +169,54 @@ final class TreeChange implements AutoCloseable {
     private Operation put(Step step, FormerPaths former) throws CommandFailure, IOException {
         Source source = Objects.requireNonNull(step.source());
         long sizeBytes = source.stamp().sizeBytes();
+        Sha256 sha256 =
+                step.sha256() == null && former.sizes.contains(sizeBytes) ? digests.hash(source) : step.sha256();
+        FileEntry entry = step.entry();
+        FileEntry equal = sha256 != null && entry != null && entry.hasContent(sha256, sizeBytes) ? entry : null;
         Operation put = Operation.put(
                 tree.followsLinks() ? Operation.Kind.PUT : Operation.Kind.PUT_FOUND,
                 tree.file(step.path()).toString(),
                 sizeBytes,
                 step.path(),
-                rules.attributes().asMap());
-        Sha256 sha256 =
-                step.sha256() == null && former.sizes.contains(sizeBytes) ? digests.hash(source) : step.sha256();
+                (equal == null ? rules.attributes() : attributesBeside(equal)).asMap());
         if (sha256 == null) {
             return put;
         }
-        FileEntry present = step.entry();
-        FilePath same =
-                present != null && present.hasContent(sha256, sizeBytes) ? step.path() : former.paths.get(sha256);
+        FilePath same = equal != null ? step.path() : former.paths.get(sha256);
         return same == null ? put : put.withContentOf(same, sha256);
+    }
+
+    /** The node would keep S3's attributes too, but they count when the operations are divided into changes. */
+    private Attributes attributesBeside(FileEntry equal) throws CommandFailure {
+        try {
+            return S3Files.keep(equal, rules.attributes());
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
+    int deleteFolders() throws CommandFailure, IOException {
+        try (Parts parts = Parts.inGivenOrder()) {
+            try (ControlClient client = command.node.connect()) {
+                RegisteredFiles files = new RegisteredFiles(client, command.streams);
+                for (FileEntry marker : files.folders(tree.prefix())) {
+                    String folder = S3Files.folder(marker.path());
+                    FilePath path = Paths.file(folder.substring(0, folder.length() - 1));
+                    if (!folder.equals(tree.prefix()) && isGone(path) && !files.hasFilesBelow(path)) {
+                        parts.add(Operation.delete(marker.path()));
+                    }
+                }
+            }
+            return parts.size() == 0
+                    ? ExitCode.OK.number()
+                    : new Commit().runAll(parts, command, entry -> {}, finding -> {});
+        }
+    }
+
+    private boolean isGone(FilePath directory) {
+        // Patterns for directories match only the paths below them.
+        return !Files.isDirectory(tree.file(directory)) && !tree.isExcluded(FilePath.of(directory + "/_"));
     }
 
     private Operation delete(Step step) throws CommandFailure {

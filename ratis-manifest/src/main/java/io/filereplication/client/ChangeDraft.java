@@ -12,6 +12,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -34,6 +35,9 @@ final class ChangeDraft {
     private final Set<FilePath> deletes = new LinkedHashSet<>();
     /** The sources of moves. Each is deleted, unless the change gives its path another file. */
     private final Set<FilePath> moved = new LinkedHashSet<>();
+
+    /** The targets of moves and restores, whose files keep an earlier creation time. */
+    private final Set<FilePath> older = new HashSet<>();
 
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
     private ByteString application = ByteString.EMPTY;
@@ -89,8 +93,14 @@ final class ChangeDraft {
         }
     }
 
-    void move(FileEntry source, FilePath target) {
+    /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
+    void restore(FileEntry source, FilePath target) {
         put(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
+        older.add(target);
+    }
+
+    void move(FileEntry source, FilePath target) {
+        restore(source, target);
         moved.add(source.path());
         expect(source.path(), source);
     }
@@ -143,7 +153,7 @@ final class ChangeDraft {
     }
 
     /** Ends the draft and returns its change, with {@link #NO_ROUND}. The draft stays open if the change is invalid. */
-    Change commit() {
+    Change commit(Manifest manifest, Instant now) {
         requireOpen();
         Set<FilePath> deleted = deleted();
         for (FilePath path : expected.keySet()) {
@@ -152,6 +162,7 @@ final class ChangeDraft {
                         "The change has an expectation for " + path + ", but neither puts nor deletes it");
             }
         }
+        boolean isServed = !puts.isEmpty() && S3Files.isServed(manifest);
         Change change = new Change(
                 NO_ROUND,
                 deleted.stream()
@@ -165,10 +176,23 @@ final class ChangeDraft {
                                 put.getValue().createdAt(),
                                 put.getValue().attributes(),
                                 expected.get(put.getKey())))
+                        .map(put -> respectingS3(put, manifest.get(put.path()), isServed, now))
                         .toList(),
                 application);
         ended = true;
         return change;
+    }
+
+    private Change.Put respectingS3(Change.Put put, @Nullable FileEntry present, boolean isServed, Instant now) {
+        Attributes attributes;
+        if (present != null && present.hasContent(put.sha256(), put.sizeBytes())) {
+            attributes = S3Files.keep(present, put.attributes());
+        } else if (isServed) {
+            attributes = S3Files.dated(put, present, older.contains(put.path()) ? now : null);
+        } else {
+            return put;
+        }
+        return new Change.Put(put.path(), put.sha256(), put.sizeBytes(), put.createdAt(), attributes, put.expected());
     }
 
     /** The paths that lose their file and get no other. */

@@ -608,8 +608,7 @@ public class InMemoryFileReplication implements FileReplication {
             if (earlier == null) {
                 throw new StorageException("The bytes of " + entry.path() + " are no longer kept: put the file again");
             }
-            return add(entry.path(), earlier.content(), entry.createdAt(), entry.attributes())
-                    .expect(entry.path(), null);
+            return addRestored(entry, earlier.content()).expect(entry.path(), null);
         }
 
         @Override
@@ -619,7 +618,13 @@ public class InMemoryFileReplication implements FileReplication {
             if (!content.digests().whole().equals(entry.sha256())) {
                 throw ChangeDraft.otherContent(entry, content.digests().whole());
             }
-            return add(entry.path(), content, entry.createdAt(), entry.attributes());
+            return addRestored(entry, content);
+        }
+
+        private FileChange addRestored(FileEntry entry, Content content) {
+            draft.restore(entry, entry.path());
+            puts.put(entry.path(), content);
+            return this;
         }
 
         @Override
@@ -690,12 +695,12 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public List<FileEntry> commit() throws IOException {
-            return apply(draft, draft.commit(), puts);
+            return apply(draft, draft.commit(manifest, clock.instant()), puts);
         }
 
         @Override
         public CompletableFuture<List<FileEntry>> commitAsync() {
-            Change change = draft.commit();
+            Change change = draft.commit(manifest, clock.instant());
             return done(() -> apply(draft, change, puts));
         }
 

@@ -184,12 +184,14 @@ final class LocalFileChange implements FileChange {
 
     /** Adds a file whose bytes this node keeps. Closes it at the end. */
     LocalFileChange add(PendingFile file, Attributes attributes) {
-        return add(file, node.clock().instant(), attributes);
+        puts.put(file.path(), file);
+        draft.put(file.path(), file.sha256(), file.sizeBytes(), node.clock().instant(), attributes);
+        return this;
     }
 
-    private LocalFileChange add(PendingFile file, Instant createdAt, Attributes attributes) {
+    private LocalFileChange addRestored(PendingFile file, FileEntry entry) {
         puts.put(file.path(), file);
-        draft.put(file.path(), file.sha256(), file.sizeBytes(), createdAt, attributes);
+        draft.restore(entry, file.path());
         return this;
     }
 
@@ -203,7 +205,7 @@ final class LocalFileChange implements FileChange {
     public FileChange restore(DeletedFile file) throws StorageException, InterruptedException {
         FileEntry entry = file.entry();
         draft.requireNew(entry.path());
-        add(node.files().keepDeleted(file), entry.createdAt(), entry.attributes());
+        addRestored(node.files().keepDeleted(file), entry);
         return expect(entry.path(), null);
     }
 
@@ -215,7 +217,7 @@ final class LocalFileChange implements FileChange {
             file.close();
             throw ChangeDraft.otherContent(entry, file.sha256());
         }
-        return add(file, entry.createdAt(), entry.attributes());
+        return addRestored(file, entry);
     }
 
     @Override
@@ -340,7 +342,7 @@ final class LocalFileChange implements FileChange {
     }
 
     CompletableFuture<List<FileEntry>> submit() {
-        Change change = draft.commit();
+        Change change = draft.commit(node.manifest(), node.clock().instant());
         CompletableFuture<List<FileEntry>> done = new CompletableFuture<>();
         boolean submitted = false;
         try {

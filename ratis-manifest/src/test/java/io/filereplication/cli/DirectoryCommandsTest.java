@@ -363,4 +363,23 @@ class DirectoryCommandsTest {
         assertThat(work.resolve("b")).hasContent("moment/b");
         assertThat(work.resolve("c")).hasContent("moment/c");
     }
+
+    @Test
+    void foldersOfS3GoWithTheirDirectoryAndTheBucketStays() {
+        String bucket = ".s3-markers/shop/_";
+        put("shop/a/1", bucket, bucket + "a/_", bucket + "a/_empty/_", bucket + "ab/_");
+
+        ask("mv", "-r", "shop/a", "shop/b").succeeds();
+        ask("cp", "-r", "shop/b", "shop/c").succeeds();
+        assertThat(paths(bucket))
+                .map(path -> path.substring(bucket.length()))
+                .containsExactly("", "ab/_", "b/_", "b/_empty/_", "c/_", "c/_empty/_");
+
+        ask("rm", "-r", "shop/b/empty").succeeds();
+        assertThat(paths(bucket + "b/")).containsExactly(bucket + "b/_");
+        ask("rm", "-r", "shop").succeeds();
+        assertThat(paths(bucket)).containsExactly(bucket);
+        // Other tests expect a group without S3.
+        ask("rm", bucket).succeeds();
+    }
 }

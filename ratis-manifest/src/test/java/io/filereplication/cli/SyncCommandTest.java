@@ -466,4 +466,35 @@ class SyncCommandTest {
         assertThat(registered()).containsExactly("renamed");
         assertThat(Stamp.of(published("renamed")).inode()).as("no second copy").isEqualTo(inode);
     }
+
+    @Test
+    void equalBytesKeepTheMetadataOfS3() throws Exception {
+        write("a");
+        run("a", "put", "-", prefix + "a", "-a", "s3.0=:text/csv").succeeds();
+
+        assertThat(totals(sync("--json")).get("unchanged").getAsInt()).isOne();
+        sync("-a", "tier=hot").succeeds();
+        run("a", "put", "-", prefix + "a", "-a", "tier=cold").succeeds();
+        assertThat(entries().get(0).get("attributes")).hasToString("{\"s3.0\":\":text/csv\",\"tier\":\"cold\"}");
+
+        Files.writeString(source.resolve("a"), "other");
+        sync().succeeds();
+        assertThat(entries().get(0).get("attributes")).hasToString("{}");
+    }
+
+    @Test
+    void deleteRemovesTheFoldersOfS3ThatTheSourceLacks() throws Exception {
+        write("kept/a");
+        String markers = ".s3-markers/" + prefix + "_";
+        for (String folder : List.of("", "excluded/_", "gone/_", "kept/_")) {
+            run("", "put", "-", markers + folder).succeeds();
+        }
+
+        sync("--delete", "--exclude", "excluded/").succeeds();
+
+        assertThat(run("", "ls", markers, "--json").json())
+                .map(entry -> entry.get("path").getAsString().substring(markers.length()))
+                .containsExactly("", "excluded/_", "kept/_");
+        run("", "rm", "-r", ".s3-markers").succeeds();
+    }
 }
