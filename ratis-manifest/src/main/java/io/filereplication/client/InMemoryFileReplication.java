@@ -1,5 +1,7 @@
 package io.filereplication.client;
 
+import java.util.function.Predicate;
+import io.filereplication.store.Moves;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -158,7 +160,8 @@ public class InMemoryFileReplication implements FileReplication {
         }
     }
 
-    private record Earlier(DeletedFile file, Content content) {}
+    /** A file that has lost its path. {@code isLost} is false for a hidden file and for the old path of a move. */
+    private record Earlier(DeletedFile file, Content content, boolean isLost) {}
 
     /** Returns the bytes of a file that is or was registered, or null. */
     private synchronized @Nullable Content find(FileEntry entry) {
@@ -417,8 +420,9 @@ public class InMemoryFileReplication implements FileReplication {
     @Override
     public synchronized List<DeletedFile> versions(String prefix) {
         return deleted.values().stream()
+                .filter(Earlier::isLost)
                 .map(Earlier::file)
-                .filter(file -> file.entry().path().isListedWith(prefix))
+                .filter(file -> file.entry().path().startsWith(prefix))
                 .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
                         .thenComparing(DeletedFile::at))
                 .toList();
@@ -493,17 +497,29 @@ public class InMemoryFileReplication implements FileReplication {
         List<FileEntry> published = new ArrayList<>();
         Map<FilePath, FileEntry> replaced = new HashMap<>();
         List<FileEntry> removed = new ArrayList<>();
+        Map<FilePath, Content> former = new HashMap<>();
         for (FileEntry old : before) {
             FileEntry next = manifest.get(old.path());
             if (next == null || !next.version().equals(old.version())) {
-                Content content = Objects.requireNonNull(contents.remove(old.path()));
-                deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content));
+                former.put(old.path(), Objects.requireNonNull(contents.remove(old.path())));
                 if (next == null) {
                     removed.add(old);
                 } else {
                     replaced.put(old.path(), old);
                 }
             }
+        }
+        List<FileEntry> left =
+                before.stream().filter(old -> former.containsKey(old.path())).toList();
+        Predicate<FileEntry> isMoved = Moves.among(
+                left,
+                after.stream()
+                        .filter(entry -> !contents.containsKey(entry.path()))
+                        .toList());
+        for (FileEntry old : left) {
+            Content content = Objects.requireNonNull(former.get(old.path()));
+            boolean isLost = !old.path().isHidden() && !isMoved.test(old);
+            deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content, isLost));
         }
         for (FileEntry entry : after) {
             deleted.remove(Key.of(entry));

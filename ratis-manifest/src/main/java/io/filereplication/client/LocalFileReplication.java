@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import java.util.stream.Stream;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -468,22 +469,35 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public List<DeletedFile> deleted(String prefix) {
+        return streamDeleted(prefix).toList();
+    }
+
+    /** Like {@link #deleted}, but needs little heap. */
+    public Stream<DeletedFile> streamDeleted(String prefix) {
         Set<DeletedFile> displaced = Set.copyOf(node.files().displaced());
-        return node.files().deleted(prefix).stream()
-                .filter(file -> file.entry().path().isListedWith(prefix))
-                .filter(file -> node.manifest().get(file.entry().path()) == null || displaced.contains(file))
-                .toList();
+        return node.files()
+                .deleted(prefix)
+                .filter(file -> node.manifest().get(file.entry().path()) == null || displaced.contains(file));
     }
 
     @Override
     public List<DeletedFile> versions(String prefix) {
-        return node.files().deleted(prefix).stream()
-                .filter(file -> file.entry().path().isListedWith(prefix))
-                .filter(file -> {
-                    FileEntry present = node.manifest().get(file.entry().path());
-                    return present == null || !present.hasContentOf(file.entry());
-                })
-                .toList();
+        return streamVersions(prefix).toList();
+    }
+
+    /** Like {@link #versions}, but needs little heap. */
+    public Stream<DeletedFile> streamVersions(String prefix) {
+        return node.files().deleted(prefix).filter(file -> !isPresent(file.entry()));
+    }
+
+    /** Returns true if {@link #versions} has the file of this entry. Reads no list. */
+    public boolean isVersion(FileEntry entry) throws StorageException {
+        return !isPresent(entry) && node.files().isInTrash(entry);
+    }
+
+    private boolean isPresent(FileEntry entry) {
+        FileEntry present = node.manifest().get(entry.path());
+        return present != null && present.hasContentOf(entry);
     }
 
     /**

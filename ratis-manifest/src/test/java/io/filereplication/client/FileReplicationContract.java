@@ -506,14 +506,16 @@ abstract class FileReplicationContract {
         put(hidden + "gone", "other bytes");
         files().delete(FilePath.of(hidden + "gone"));
         FileEntry shown = put(".shown", "bytes");
-        await().until(() -> !files().deleted(hidden).isEmpty());
+        files().delete(put(".gone", "bytes").path());
+        await().until(() -> !files().deleted(".").isEmpty());
 
         assertThat(files().list(".", null, 10)).containsExactly(shown);
         assertThat(files().list(".", "/", "", 10)).containsExactly(shown);
         assertThat(files().view(".", outside.resolve("view"), Duration.ofSeconds(30))
                         .files())
                 .containsExactly(shown);
-        assertThat(files().deleted(".")).isEmpty();
+        assertThat(files().deleted(".")).hasSize(1);
+        assertThat(files().deleted(hidden)).isEmpty();
         assertThat(files().list(hidden, null, 10)).containsExactly(part);
         try (OpenFile file = files().open(part)) {
             assertThat(read(file)).isEqualTo("bytes");

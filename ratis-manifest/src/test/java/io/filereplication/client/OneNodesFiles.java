@@ -142,7 +142,7 @@ final class OneNodesFiles {
 
     /** Names of kept and partial files, without deleted and replaced ones. */
     List<String> kept() throws StorageException {
-        List<String> deleted = local.deleted("").stream()
+        List<String> deleted = local.deleted("")
                 .map(file -> file.entry().sha256().hex())
                 .toList();
         return Stream.concat(

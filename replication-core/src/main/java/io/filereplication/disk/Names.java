@@ -14,6 +14,7 @@ public final class Names {
     public static final String OWN = FilePath.RESERVED_SEGMENT;
     public static final String PARTIAL = OWN + "/partial";
     public static final String KEPT = OWN + "/kept";
+    public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
     /** Prefix of a kept file that another program wrote. */
     public static final String FOREIGN = "foreign-";

@@ -13,7 +13,7 @@ public final class SpaceReservations {
     /** Maximum fraction (1/20) of the disk that stays free. The smaller of the two limits applies. */
     public static final long RESERVE_PART = 20;
     /** Number of bytes that a put of unknown size reserves at a time. */
-    static final long STEP_BYTES = 16 << 20;
+    public static final long STEP_BYTES = 16 << 20;
     /** Reservations up to this size come from a shared pool, so that small files do not each query the disk. */
     static final long SMALL_BYTES = 256 << 10;
 

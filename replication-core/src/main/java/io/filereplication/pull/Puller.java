@@ -236,7 +236,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
         // The store must know the deleted entries before a removal begins.
-        files.deregistered(deletes);
+        files.deregistered(deletes, puts);
         boolean isOneStep = reconciler.isOpen() && follow(puts, deletes);
         for (FileEntry removed : deletes) {
             queue.deleted(removed.path(), at);

@@ -58,11 +58,11 @@ final class ChangedAttributes {
             List<DeletedFile> deleted = new ArrayList<>();
             for (FileEntry entry : take()) {
                 PublishedFile file = journal.get(entry.path());
-                DeletedFile former = journal.deleted().get(Names.of(entry));
+                Removed former = journal.removed().get(Names.of(entry));
                 if (file != null && isOutdated(file.entry(), entry)) {
                     published.add(new PublishedFile(entry, file.stamp(), file.isDoubted()));
                 } else if (former != null && isOutdated(former.entry(), entry)) {
-                    deleted.add(new DeletedFile(entry, former.at()));
+                    deleted.add(new DeletedFile(entry, former.file().at()));
                 }
             }
             if ((!published.isEmpty() || !deleted.isEmpty()) && journal.trusts(parts.manifest())) {

@@ -1,38 +1,43 @@
 package io.filereplication.store;
 
+import java.util.concurrent.CompletableFuture;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
-import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
+import io.filereplication.store.LocalFiles.Emptied;
+import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler.Cancellable;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Predicate;
-import java.util.function.ToLongFunction;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Garbage-collects kept files. No other code deletes a complete file.
+ * Garbage-collects kept files: a file that a user has lost goes to the {@link Trash}, and any other is deleted.
  *
- * <p>A kept file may be deleted if all of these are true:
+ * <p>A file may leave {@code kept/} if all of these are true:
  * <ul>
  *   <li>no wanted entry that is missing on this node needs the file
  *   <li>no code in this process uses the file
@@ -42,79 +47,61 @@ import org.slf4j.LoggerFactory;
  * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the kept files. A put
  * that relied on the promise was then either applied here before the manifest was read, or can never be applied.
  *
- * <p>A deleted or replaced file is kept for another day, so that {@code restore} can bring it back. The oldest are deleted earlier if such
- * files fill a tenth of the disk or of the heap, or if that frees enough space for a new file. The switch that reaches the tenth triggers a
- * collection. A file that shares its inode with another one, as the old path of a moved file does, counts as empty.
+ * <p>Thread-safe. One collection runs at a time. If files wait for the end of a round, the collector requests it, and then runs again.
  */
 final class Collector {
-    /** Time during which a deleted file can be restored, if there is enough space. */
-    static final Duration RESTORABLE = Duration.ofDays(1);
-    /** Restorable files use at most this fraction (1/10) of the disk, and of the heap. */
-    static final int KEPT_PART = 10;
-    /** Heap for one restorable file: its entry, its attributes, and its name in two maps. */
-    static final int HEAP_BYTES = 800;
     /** Delay before the collector requests the end of a round. */
     private static final Duration ROUND = Duration.ofSeconds(10);
-    /** Replaces {@link #ROUND} if disk space is needed. */
+    /** Replaces {@link #ROUND} if disk space or heap is needed. */
     private static final Duration URGENT_ROUND = Duration.ofSeconds(1);
+    /** Replaces {@link #ROUND} if the files only go to the trash. The trash gets a directory each time. */
+    private static final Duration TRASH_ROUND = Duration.ofMinutes(1);
 
     /**
      * Backoff after a collection that could not free enough space. During this time, files that do not fit are rejected without a
      * collection.
      */
     private static final Duration EXHAUSTED = Duration.ofSeconds(1);
-    /** If space is needed, this part (1/100) of the space for restorable files is freed too, so that not every small file starts a collection. */
-    private static final int SPARE_PART = 100;
 
-    /** Blocks of usual file systems are not larger. */
-    private static final int BLOCK_BYTES = 64 << 10;
+    /** A new file waits this long for the end of a round. */
+    private static final Duration ROUND_TIMEOUT = Duration.ofSeconds(2);
 
+    private static final Duration POLL = Duration.ofMillis(50);
     private static final int PAGE = 1_000;
     private static final Logger LOG = LoggerFactory.getLogger(Collector.class);
 
     private final Disk disk;
     private final Journal journal;
     private final KeptFiles kept;
-    private final DigestStore digests;
+    private final Trash trash;
     private final StoreHost host;
     private final NodeLog log;
     /** Names in {@code partial/} that are being written. */
     private final Set<String> receiving = ConcurrentHashMap.newKeySet();
+    /** The counted bytes of the lost files that wait in {@code kept/}. An estimate, which each collection corrects. */
+    private final AtomicLong waitingBytes = new AtomicLong();
 
-    /** Maximum number of restorable files, derived from the heap size. */
-    private final long maxFiles;
-    /** Number of bytes that may still become restorable before the next collection is triggered. */
-    private final AtomicLong untilFull = new AtomicLong(Long.MAX_VALUE);
-    /** Maximum size of all restorable files in bytes; 0 before the first collection. */
-    private volatile long maxBytes;
-
-    /** Held while a thread frees space, so that other threads use that space instead of collecting again. */
-    private final Lock freeingSpace;
+    private final Lock collecting;
     /** No collection for free space runs before this time, in nanoseconds. */
     private volatile long exhaustedUntil;
 
     /** True once the writer session of this process is open. Until then, nothing is deleted. */
     private volatile boolean isOpened;
 
-    private volatile boolean isEndingRound;
+    /** Guarded by this. */
+    private @Nullable Next next;
 
-    /** @param heapBytes maximum size of this process's heap */
-    Collector(
-            Disk disk,
-            Journal journal,
-            KeptFiles kept,
-            DigestStore digests,
-            StoreHost host,
-            NodeLog log,
-            long heapBytes) {
+    /** The next collection. It first ends {@code round}, unless that is over. */
+    private record Next(long dueNanos, long round, Cancellable timer) {}
+
+    Collector(Disk disk, Journal journal, KeptFiles kept, Trash trash, StoreHost host, NodeLog log) {
         this.disk = disk;
         this.journal = journal;
         this.kept = kept;
-        this.digests = digests;
+        this.trash = trash;
         this.host = host;
         this.log = log;
-        this.maxFiles = Math.max(1, heapBytes / KEPT_PART / HEAP_BYTES);
-        this.freeingSpace = host.scheduler().newLock();
+        this.collecting = host.scheduler().newLock();
         this.exhaustedUntil = host.scheduler().nanoTime();
     }
 
@@ -135,40 +122,35 @@ final class Collector {
         receiving.remove(partial);
     }
 
-    /** Accounts for the old files that a switch has kept, and triggers a collection if they exceed the limit. Never blocks. */
-    void keptOld(LongStream sizes) {
-        if (untilFull.addAndGet(-sizes.map(this::countedBytes).sum()) < 0) {
-            untilFull.set(maxBytes / KEPT_PART); // if this collection fails, a later switch starts the next
-            host.scheduler().executeSoon(this::collectAgain);
+    /** Plans the collection of the files that a switch has taken or replaced. Does no I/O. */
+    void switched(Switched effect) {
+        removed(Stream.concat(effect.removed().stream(), effect.replaced().values().stream())
+                .toList());
+        trash.published(effect.published());
+    }
+
+    /** Plans the collection of kept files that have lost their path. Does no I/O. */
+    void removed(List<FileEntry> entries) {
+        List<Removed> files = entries.stream()
+                .map(entry -> journal.removed().get(Names.of(entry)))
+                .filter(Objects::nonNull)
+                .toList();
+        if (!files.isEmpty() && isAllowed()) {
+            long bytes = waitingBytes.addAndGet(countedBytes(files.stream().filter(Removed::isLost)));
+            plan(pause(bytes, files.stream().allMatch(trash::takes)), host.manifest().round());
         }
     }
 
-    /** Small files count as more bytes than they have, so that the limit in bytes also limits their number. */
-    private long countedBytes(long sizeBytes) {
-        return countedBytes(sizeBytes, maxBytes);
-    }
-
-    private long countedBytes(long sizeBytes, long max) {
-        return Math.max(sizeBytes, max / maxFiles);
-    }
-
-    /** Returns true if files of these sizes can all be restored after their removal. Older restorable files are evicted for them. */
-    boolean canKeep(LongStream sizes) throws StorageException {
-        long max = disk.space().totalBytes() / KEPT_PART;
-        long added = sizes.map(size -> countedBytes(size, max)).sum();
-        long present = kept.all().stream()
-                .filter(file -> journal.deleted().containsKey(file.name()))
-                .mapToLong(file -> countedBytes(file.sizeBytes(), max))
+    private static long countedBytes(Stream<Removed> files) {
+        return files.mapToLong(file -> TrashLimits.countedBytes(file.entry().sizeBytes()))
                 .sum();
-        return added <= enough(max) || added + present <= max;
     }
 
-    /**
-     * The low-water mark: once restorable files exceed {@code max} bytes, they are deleted down to this size, so that not every switch
-     * triggers a collection.
-     */
-    private static long enough(long max) {
-        return max - max / KEPT_PART;
+    private Duration pause(long lostBytes, boolean areAllForTrash) {
+        if (journal.removed().size() >= Trash.BATCH_FILES || trash.isFarExceededBy(lostBytes)) {
+            return URGENT_ROUND;
+        }
+        return areAllForTrash ? TRASH_ROUND : ROUND;
     }
 
     private boolean isAllowed() {
@@ -181,29 +163,62 @@ final class Collector {
         long bytes() throws StorageException;
     }
 
-    /** Deletes restorable files to free space for a new file. Does nothing if an attempt failed less than a second ago. */
+    /**
+     * Frees space for a new file. If files that have just lost their path are in the way, waits briefly for the end of their round. Does
+     * nothing if an attempt failed less than a second ago.
+     */
     void freeSpace(Missing missing) throws StorageException {
-        freeingSpace.lock();
+        // Other threads may need no collection after this one.
+        collecting.lock();
         try {
-            long needed = missing.bytes();
-            boolean isExhausted = host.scheduler().nanoTime() - exhaustedUntil < 0;
-            if (needed > 0 && !isExhausted && collect(needed) < needed) {
+            if (host.scheduler().nanoTime() - exhaustedUntil < 0 || missing.bytes() <= 0) {
+                return;
+            }
+            long round = host.manifest().round();
+            collect(missing);
+            if (mayFitAfterRound(missing.bytes()) && awaitEnd(round)) {
+                collect(missing);
+            }
+            if (missing.bytes() > 0) {
                 exhaustedUntil = host.scheduler().nanoTime() + EXHAUSTED.toNanos();
             }
         } finally {
-            freeingSpace.unlock();
+            collecting.unlock();
         }
     }
 
-    /**
-     * Deletes all files that may be deleted. Files whose deletion fails stay for the next collection.
-     *
-     * @param bytesNeeded if above 0, also deletes restorable files until this many bytes are free
-     * @return the number of bytes that were freed
-     */
-    long collect(long bytesNeeded) throws StorageException {
+    private boolean mayFitAfterRound(long missingBytes) {
+        long waiting = countedBytes(journal.removed().values().stream());
+        return missingBytes > 0 && waiting > 0 && missingBytes <= waiting + trash.countedBytes() && isAllowed();
+    }
+
+    private boolean awaitEnd(long round) {
+        CompletableFuture<?> ended = host.endRound().apply(round);
+        Deadline deadline = new Deadline(host.scheduler(), ROUND_TIMEOUT);
+        try {
+            while (!ended.isDone() && !deadline.isOver()) {
+                host.scheduler().sleep(POLL);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+        return host.manifest().round() > round;
+    }
+
+    /** Collects all files that may go. Files whose deletion fails stay for the next collection. */
+    void collect() throws StorageException {
+        collecting.lock();
+        try {
+            collect(() -> 0);
+        } finally {
+            collecting.unlock();
+        }
+    }
+
+    private void collect(Missing space) throws StorageException {
         if (!isAllowed()) {
-            return 0;
+            return;
         }
         long round = host.manifest().round();
         List<Kept> all = kept.all();
@@ -222,7 +237,14 @@ final class Collector {
                 }
             }
         }
-        return deleteKept(all, isMissing, round, bytesNeeded);
+        List<Kept> unneeded = all.stream()
+                .filter(file -> !file.isForeign() && !isNeeded(file, isMissing))
+                .toList();
+        trash.expire();
+        removeKept(unneeded, round);
+        long missing = space.bytes();
+        trash.trim(missing);
+        planNext(unneeded, round, missing > 0 && space.bytes() > 0);
     }
 
     private List<String> partials() throws StorageException {
@@ -237,115 +259,118 @@ final class Collector {
         return partials;
     }
 
-    private long deleteKept(List<Kept> all, Predicate<String> isMissing, long round, long bytesNeeded)
-            throws StorageException {
-        Instant old = host.clock().instant().minus(RESTORABLE);
-        long max = disk.space().totalBytes() / KEPT_PART;
-        maxBytes = max;
-        List<Kept> restorable = new ArrayList<>();
-        boolean waits = false;
-        long bytes = 0;
-        long needed = bytesNeeded > 0 ? bytesNeeded + max / SPARE_PART : 0;
-        long freed = 0;
-        Set<Kept> secondNames = secondNames(all);
-        ToLongFunction<Kept> size = file -> secondNames.contains(file) ? 0 : file.sizeBytes();
-        for (Kept file : all) {
-            if (file.isForeign() || isNeeded(file, isMissing)) {
-                continue;
-            }
-            DeletedFile deleted = journal.deleted().get(file.name());
-            if (deleted != null && deleted.at().isAfter(old)) {
-                restorable.add(file);
-                bytes += countedBytes(size.applyAsLong(file));
-            } else if (delete(file, round)) {
-                freed += size.applyAsLong(file);
-            } else {
-                waits |= kept.isPromised(file, round);
+    private void removeKept(List<Kept> unneeded, long round) {
+        List<Removed> lost = new ArrayList<>();
+        for (Kept file : unneeded) {
+            Removed removed = removedFile(file);
+            if (removed == null || !trash.takes(removed)) {
+                delete(file, round);
+            } else if (kept.isUnused(file, round)) {
+                lost.add(removed);
             }
         }
-        long obtainable = freed
-                + restorable.stream().mapToLong(size).map(Collector::diskBytes).sum();
-        if (obtainable < bytesNeeded) {
-            needed = 0; // the new file does not fit even without all restorable files
+        lost.sort(Comparator.comparing(file -> file.file().at()));
+        for (int from = 0; from < lost.size(); from += Trash.BATCH_FILES) {
+            moveToTrash(lost.subList(from, Math.min(lost.size(), from + Trash.BATCH_FILES)), round);
         }
-        boolean isFull = bytes > max;
-        long enough = isFull ? enough(max) : max;
-        if (isFull || freed < needed) {
-            restorable.sort(Comparator.comparing(this::deletedAt));
-        }
-        for (Kept file : restorable) {
-            if (bytes <= enough && freed >= needed) {
-                break;
-            }
-            if (delete(file, round)) {
-                bytes -= countedBytes(size.applyAsLong(file));
-                freed += size.applyAsLong(file);
-            } else {
-                waits |= kept.isPromised(file, round);
-            }
-        }
-        untilFull.set(Math.max(max - bytes, max / KEPT_PART));
-        if (waits) {
-            endRound(round, isFull || bytesNeeded > 0 ? URGENT_ROUND : ROUND);
-        }
-        return freed;
     }
 
-    /** Returns the files whose deletion frees no space, because their inode is published, or has a kept name that is deleted later. */
-    private Set<Kept> secondNames(List<Kept> all) {
-        Map<Kept, Instant> lostPath = new LinkedHashMap<>();
-        for (Kept file : all) {
-            if (ContentIndex.covers(file.sizeBytes()) && !file.isForeign()) {
-                DeletedFile deleted = journal.deleted().get(file.name());
-                lostPath.put(file, deleted == null ? Instant.MAX : deleted.at());
+    /** Returns the record of a file that has lost its path, or null. */
+    private @Nullable Removed removedFile(Kept file) {
+        Removed removed = journal.removed().get(file.name());
+        // A node that has missed a move, or has an older journal, sees the two halves in different switches.
+        boolean isMoved = removed != null
+                && removed.isLost()
+                && ContentIndex.covers(file.sizeBytes())
+                && journal.withInode(removed.entry().sha256(), file.inode()).stream()
+                        .anyMatch(other -> other.stamp().inode() == file.inode()
+                                && other.entry().createdAt().equals(removed.entry().createdAt()));
+        if (removed != null && isMoved) {
+            journal.removed().replace(file.name(), removed, removed.discarded());
+            return removed.discarded();
+        }
+        return removed;
+    }
+
+    private void moveToTrash(List<Removed> lost, long round) {
+        Map<DeletedFile, Kept> files = new HashMap<>();
+        LongStream.Builder intact = LongStream.builder();
+        for (Removed removed : lost) {
+            Kept file = kept.get(removed.name());
+            if (file != null) {
+                files.put(removed.file(), file);
+                FileStamp stamp = file.stamp();
+                if (stamp != null && ContentIndex.covers(stamp.sizeBytes())) {
+                    intact.add(Trash.fingerprint(file.name(), stamp));
+                }
             }
         }
-        Set<Long> inodes = new HashSet<>();
-        Set<Kept> second = new HashSet<>();
-        lostPath.entrySet().stream()
-                .sorted(Map.Entry.<Kept, Instant>comparingByValue().reversed())
-                .map(Map.Entry::getKey)
-                .forEachOrdered(file -> {
-                    if (!inodes.add(file.inode()) || journal.hasInode(file.sha256(), file.inode())) {
-                        second.add(file);
-                    }
-                });
-        return second;
-    }
-
-    /** An upper bound of the space that deleting a file of this size frees. Even a file of one byte occupies a disk block. */
-    private static long diskBytes(long sizeBytes) {
-        return sizeBytes + BLOCK_BYTES;
-    }
-
-    private Instant deletedAt(Kept file) {
-        DeletedFile deleted = journal.deleted().get(file.name());
-        return deleted == null ? Instant.MIN : deleted.at();
-    }
-
-    /** Returns false if the file may not be deleted now or the disk failed. */
-    private boolean delete(Kept file, long round) {
         try {
+            trash.add(
+                    files.keySet(),
+                    intact.build(),
+                    (file, place) -> remove(Objects.requireNonNull(files.get(file)), round, place));
+            disk.sync(Names.KEPT);
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot move deleted files to the trash", e);
+            if (e.kind() == StorageException.Kind.NO_ROOM) {
+                deleteForSpace(lost, round);
+            }
+        }
+    }
+
+    /** Not even a list fits on the disk. The oldest files make room for the list of the others, which the next collection writes. */
+    private void deleteForSpace(List<Removed> lost, long round) {
+        long needed = Trash.LIST_BYTES_PER_FILE * lost.size();
+        needed -= trash.evict(needed);
+        for (Removed removed : lost) {
+            Kept file = kept.get(removed.name());
+            if (needed > 0 && file != null && delete(file, round)) {
+                needed -= TrashLimits.countedBytes(file.sizeBytes());
+            }
+        }
+        plan(URGENT_ROUND, KeptFiles.NEVER);
+    }
+
+    private void planNext(List<Kept> unneeded, long round, boolean lacksSpace) {
+        List<Kept> waiting = unneeded.stream()
+                .filter(file -> kept.get(file.name()) == file && kept.isPromised(file, round))
+                .toList();
+        List<Removed> lost = waiting.stream()
+                .map(this::removedFile)
+                .filter(file -> file != null && file.isLost())
+                .toList();
+        waitingBytes.set(countedBytes(lost.stream()));
+        if (!waiting.isEmpty()) {
+            boolean areAllForTrash = lost.stream().filter(trash::takes).count() == waiting.size();
+            plan(lacksSpace ? URGENT_ROUND : pause(waitingBytes.get(), areAllForTrash), round);
+        }
+        trash.untilExpiry().ifPresent(pause -> plan(pause, KeptFiles.NEVER));
+    }
+
+    private boolean delete(Kept file, long round) {
+        return remove(file, round, null);
+    }
+
+    /** Deletes the file, or renames it to {@code place}. Returns false if the file may not go now or the disk failed. */
+    private boolean remove(Kept file, long round, @Nullable String place) {
+        try {
+            Removed removed = journal.removed().get(file.name());
             // Checked again under the lock: a put may have released the file meanwhile, and its entry may need it.
-            if (!kept.deleteIfUnused(file, round, () -> file.path() == null || !isNeeded(file, name -> true))) {
+            if (!kept.removeIfUnused(file, round, () -> file.path() == null || !isNeeded(file, name -> true), place)) {
                 return false;
             }
-            DeletedFile deleted = journal.deleted().remove(file.name());
-            if (deleted != null
-                    && ContentIndex.covers(file.sizeBytes())
-                    && !isHere(deleted.entry().sha256())) {
-                digests.drop(deleted.entry().sha256(), file.sizeBytes());
+            if (removed != null) {
+                journal.removed().remove(file.name(), removed);
+                if (place == null) {
+                    trash.deleted(removed);
+                }
             }
             return true;
         } catch (StorageException e) {
-            log.failure(LOG, "cannot delete {}; will retry", file.place(), e);
+            log.failure(LOG, "cannot remove {}; will retry", file.place(), e);
             return false;
         }
-    }
-
-    private boolean isHere(Sha256 content) {
-        return journal.withContent(content).findAny().isPresent()
-                || kept.withContent(content).findAny().isPresent();
     }
 
     /** Returns true if the file has the bytes of an entry that is missing here and is registered or part of an unfinished change. */
@@ -385,37 +410,84 @@ final class Collector {
 
     /** Deletes the file now if allowed. Otherwise {@link #collect} deletes it later. */
     void tryDelete(Kept file) {
-        if (isAllowed() && !journal.deleted().containsKey(file.name())) {
+        if (isAllowed() && !journal.removed().containsKey(file.name())) {
             delete(file, host.manifest().round());
         }
     }
 
-    /** Requests the end of {@code round} after {@code pause}, unless the round is already over. Then collects again. */
-    private void endRound(long round, Duration pause) {
-        if (isEndingRound) {
+    /** See {@link LocalFiles#emptyTrash}. */
+    Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
+        String directory = path.isEmpty() || path.endsWith("/") ? path : path + "/";
+        Predicate<FilePath> isMeant = each -> each.startsWith(directory) || each.value().equals(path);
+        List<Removed> waiting;
+        Emptied emptied;
+        collecting.lockInterruptibly();
+        try {
+            waiting = journal.removed().values().stream()
+                    .filter(file -> isMeant.test(file.entry().path()) && kept.get(file.name()) != null)
+                    .toList();
+            waiting.forEach(file -> journal.removed().replace(file.name(), file, file.discarded()));
+            emptied = trash.empty(path, isMeant);
+        } finally {
+            collecting.unlock();
+        }
+        Predicate<Removed> remains = file -> file.discarded().equals(journal.removed().get(file.name()))
+                && kept.get(file.name()) != null;
+        Deadline deadline = new Deadline(host.scheduler(), timeout);
+        while (waiting.stream().anyMatch(remains) && isAllowed() && !deadline.isOver()) {
+            plan(URGENT_ROUND, host.manifest().round());
+            host.scheduler().sleep(POLL);
+        }
+        disk.sync(Names.KEPT);
+        List<Removed> gone =
+                waiting.stream().filter(Removed::isLost).filter(remains.negate()).toList();
+        return new Emptied(
+                emptied.files() + gone.size(),
+                emptied.bytes() + gone.stream().mapToLong(file -> file.entry().sizeBytes()).sum(),
+                emptied.remainingFiles() + waiting.stream().filter(remains).count());
+    }
+
+    /** Collects after {@code pause} at the latest, and ends {@code round} before. */
+    private synchronized void plan(Duration pause, long round) {
+        long due = host.scheduler().nanoTime() + pause.toNanos();
+        Next before = next;
+        long last = before == null ? round : Math.max(round, before.round());
+        if (before != null && before.dueNanos() - due <= 0) {
+            next = new Next(before.dueNanos(), last, before.timer());
             return;
         }
-        isEndingRound = true;
-        host.scheduler().schedule(pause, () -> {
-            if (host.manifest().round() > round) {
-                isEndingRound = false;
-                host.scheduler().executeSoon(this::collectAgain);
-                return;
-            }
-            var unused = host.endRound().apply(round).whenComplete((done, failure) -> {
-                isEndingRound = false;
-                if (failure == null) {
-                    host.scheduler().executeSoon(this::collectAgain);
-                }
-            });
-        });
+        if (before != null) {
+            before.timer().cancel();
+        }
+        next = new Next(due, last, host.scheduler().schedule(pause, this::endRound));
+    }
+
+    private synchronized @Nullable Next takeNext() {
+        Next taken = next;
+        next = null;
+        return taken;
+    }
+
+    private void endRound() {
+        Next due = takeNext();
+        if (due == null) {
+            return;
+        }
+        if (host.manifest().round() > due.round()) {
+            host.scheduler().executeSoon(this::collectAgain);
+            return;
+        }
+        // After a failure, the collection plans the next attempt.
+        var unused = host.endRound()
+                .apply(due.round())
+                .whenComplete((done, failure) -> host.scheduler().executeSoon(this::collectAgain));
     }
 
     private void collectAgain() {
         // The end of a round allows more deletions.
         exhaustedUntil = host.scheduler().nanoTime();
         try {
-            var unused = collect(0);
+            collect();
         } catch (StorageException e) {
             log.failure(LOG, "cannot delete kept files; will retry", e);
         }

@@ -126,6 +126,15 @@ final class Contents {
         return false;
     }
 
+    /** Hashes an open file. */
+    boolean hasContent(FilePath path, Disk.Reader in, Sha256 sha256) throws StorageException {
+        try {
+            return hasher.hash(path.value(), in, 0).digests().whole().equals(sha256);
+        } catch (InterruptedException e) {
+            throw interrupted(path, e);
+        }
+    }
+
     private static StorageException interrupted(FilePath path, InterruptedException e) {
         Thread.currentThread().interrupt();
         return new StorageException(StorageException.Kind.INTERRUPTED, "Hashing " + path + " was interrupted", e);

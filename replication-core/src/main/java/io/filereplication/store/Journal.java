@@ -61,6 +61,8 @@ import org.slf4j.LoggerFactory;
 final class Journal implements AutoCloseable {
     /** A new journal begins when the records after the beginning have at least this many bytes and are as long as the beginning. */
     static final long RENEW_BYTES = 16 << 20;
+    /** A new journal also begins when the records have taken this many paths, and more than are left. */
+    private static final int RENEW_PATHS = 20_000;
     /** Number of bytes by which the file grows at a time. */
     static final int GROW_BYTES = 512 << 10;
     /** Space reserved for removals. */
@@ -76,7 +78,7 @@ final class Journal implements AutoCloseable {
     private static final long MAGIC = 0x46524a4f55524e4cL;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES + 2 * Long.BYTES + Integer.BYTES;
     private static final int CRC_AT = HEADER_BYTES - Integer.BYTES;
-    private static final int FRAME_BYTES = 2 * Integer.BYTES;
+    static final int FRAME_BYTES = 2 * Integer.BYTES;
     private static final int MAX_RECORD_BYTES = 256 << 20;
     private static final int READ_BYTES = 64 << 10;
     /** Maximum number of files per record in a beginning. */
@@ -88,8 +90,8 @@ final class Journal implements AutoCloseable {
     private final ConcurrentSkipListMap<FilePath, PublishedFile> published = new ConcurrentSkipListMap<>();
     /** Guards each change of {@link #published}, so that both agree. */
     private final ContentIndex index = new ContentIndex();
-    /** Deleted files by their name in {@code kept/}. */
-    private final Map<String, DeletedFile> deleted = new ConcurrentHashMap<>();
+    /** The files that have lost their path and are still in {@code kept/}, by their name there. */
+    private final Map<String, Removed> removed = new ConcurrentHashMap<>();
 
     /** Paths in the running switch. */
     private final Set<FilePath> changing = ConcurrentHashMap.newKeySet();
@@ -120,6 +122,8 @@ final class Journal implements AutoCloseable {
     private long allocated;
     /** When the records reach this position, a new journal begins. */
     private long renewAt;
+    /** Number of paths that the records after the beginning have taken. The next process needs heap for each. */
+    private long takenPaths;
     /** True if the last fsync failed, so that the disk may not have the last record. */
     private boolean damaged;
 
@@ -215,7 +219,7 @@ final class Journal implements AutoCloseable {
     private boolean read(long found) throws StorageException {
         published.clear();
         index.clear();
-        deleted.clear();
+        removed.clear();
         notes.clear();
         former.clear();
         changedDirectories.clear();
@@ -250,7 +254,7 @@ final class Journal implements AutoCloseable {
         return true;
     }
 
-    private static boolean fill(Disk.Reader in, ByteBuffer target, long position) throws StorageException {
+    static boolean fill(Disk.Reader in, ByteBuffer target, long position) throws StorageException {
         long at = position;
         while (target.hasRemaining()) {
             int read = in.read(target, at);
@@ -369,7 +373,7 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    private static int crc(ByteBuffer bytes) {
+    static int crc(ByteBuffer bytes) {
         CRC32C crc = new CRC32C();
         crc.update(bytes);
         return (int) crc.getValue();
@@ -476,9 +480,9 @@ final class Journal implements AutoCloseable {
         return published;
     }
 
-    /** Deleted and replaced files by their name in {@code kept/}. */
-    Map<String, DeletedFile> deleted() {
-        return deleted;
+    /** The files that have lost their path, by their name in {@code kept/}. The collector removes those that leave {@code kept/}. */
+    Map<String, Removed> removed() {
+        return removed;
     }
 
     /** Returns the text of the note, or an empty string. */
@@ -520,7 +524,7 @@ final class Journal implements AutoCloseable {
      */
     void stays(PublishedFile file) {
         set(file.path(), file);
-        deleted.remove(Names.of(file.entry()));
+        removed.remove(Names.of(file.entry()));
         unsettled.add(file.path());
     }
 
@@ -570,11 +574,12 @@ final class Journal implements AutoCloseable {
     private void renewIfDue() throws StorageException {
         if (damaged) {
             renew();
-        } else if (end > renewAt) {
+        } else if (end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
             try {
                 renew();
             } catch (StorageException e) {
                 renewAt = end + RENEW_BYTES;
+                takenPaths = 0;
                 log.failure(LOG, "cannot write a new journal; the old journal stays in use", e);
             }
         }
@@ -588,12 +593,12 @@ final class Journal implements AutoCloseable {
         apply(record);
     }
 
-    /** Records the deletion of files that were never published on this node. They are already in {@link #deleted()}. */
+    /** Records the deletion of files that were never published on this node. They are already in {@link #removed()}. */
     void deleted(List<DeletedFile> files, long atMillis, long applied) throws StorageException {
         write(new JournalRecord(Part.CHANGE, atMillis, applied, List.of(), List.of(), files, Map.of()));
     }
 
-    private static ByteBuffer frame(JournalRecord record) {
+    static ByteBuffer frame(JournalRecord record) {
         byte[] payload = record.toBytes();
         ByteBuffer frame = ByteBuffer.allocate(FRAME_BYTES + payload.length);
         return frame.putInt(payload.length)
@@ -658,26 +663,31 @@ final class Journal implements AutoCloseable {
             record.taken().forEach(unsettled::remove);
             record.given().forEach(file -> unsettled.remove(file.path()));
         }
+        List<FileEntry> old = new ArrayList<>();
         for (FilePath path : record.taken()) {
             PublishedFile before = set(path, null);
             if (before != null) {
-                deleted.put(Names.of(before.entry()), new DeletedFile(before.entry(), at));
+                old.add(before.entry());
             }
         }
+        List<FileEntry> arrived = new ArrayList<>();
         for (PublishedFile file : record.given()) {
             PublishedFile before = set(file.path(), file);
-            if (record.part() == Part.CHANGE) {
-                if (before != null && !before.entry().hasContentOf(file.entry())) {
-                    deleted.put(Names.of(before.entry()), new DeletedFile(before.entry(), at));
-                }
-                if (!deleted.isEmpty()) {
-                    deleted.remove(Names.of(file.entry()));
+            if (record.part() == Part.CHANGE && (before == null || !before.entry().hasContentOf(file.entry()))) {
+                arrived.add(file.entry());
+                if (before != null) {
+                    old.add(before.entry());
                 }
             }
         }
-        for (DeletedFile file : record.deleted()) {
-            deleted.put(Names.of(file.entry()), file);
+        Removed.of(old, arrived, at).forEach(file -> removed.put(file.name(), file));
+        if (record.part() == Part.CHANGE && !removed.isEmpty()) {
+            record.given().forEach(file -> removed.remove(Names.of(file.entry())));
         }
+        for (DeletedFile file : record.deleted()) {
+            removed.compute(Names.of(file.entry()), (name, known) -> new Removed(file, known == null || known.isLost()));
+        }
+        takenPaths += record.taken().size();
         notes.putAll(record.notes());
         // An operator has confirmed an older manifest, so the applied index may go back.
         boolean isTrusted = "".equals(record.notes().get(Note.DISTRUST));
@@ -714,6 +724,7 @@ final class Journal implements AutoCloseable {
         end = beginning;
         allocated = beginning + GROW_BYTES;
         renewAt = renewAt(beginning);
+        takenPaths = 0;
         damaged = false;
         changedDirectories.clear();
         deleteOthers();
@@ -740,8 +751,8 @@ final class Journal implements AutoCloseable {
             }
         }
         List<DeletedFile> gone = new ArrayList<>(FILES_AT_A_TIME);
-        for (DeletedFile file : deleted.values()) {
-            gone.add(file);
+        for (Removed file : removed.values()) {
+            gone.add(file.file());
             if (gone.size() == FILES_AT_A_TIME) {
                 restate(next, Part.BEGINNING, List.of(), gone);
                 gone.clear();

@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import io.filereplication.DeletedFile;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -23,7 +22,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files in {@code kept/}: complete and durable, but not published, because they are not yet or no longer registered.
+ * The files in {@code kept/}: complete and durable, not published, and perhaps needed by a log entry.
  *
  * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it. The locks are
  * striped by name.
@@ -162,11 +161,11 @@ final class KeptFiles {
     }
 
     /** Loads the files that earlier processes kept. */
-    void load(Map<String, DeletedFile> deleted) throws StorageException {
+    void load(Map<String, Removed> removed) throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
             Seen seen = disk.stat(Names.inKept(name));
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
-                DeletedFile known = deleted.get(name);
+                Removed known = removed.get(name);
                 var unused = put(
                         name, seen.stamp(), known == null ? null : known.entry().path(), false, true);
             }
@@ -388,6 +387,37 @@ final class KeptFiles {
             changes.incrementAndGet();
             Kept file = put(name, stamp, path, isIntact, true);
             file.round = round.getAsLong();
+            file.uses++;
+            return file;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /**
+     * Keeps a file of the trash, unless the name is taken. The result must be hashed, and is in use until {@link #release}.
+     *
+     * @param byRename false for a hard link
+     * @return null if {@code from} is gone
+     */
+    @Nullable
+    Kept adopt(String from, String name, FilePath path, boolean byRename) throws StorageException {
+        Lock lock = lock(name);
+        try {
+            Kept file = files.get(name);
+            if (file == null) {
+                Seen seen = disk.stat(from);
+                if (seen == null) {
+                    return null;
+                }
+                if (byRename) {
+                    rename(from, Names.inKept(name), seen.stamp());
+                    changes.incrementAndGet();
+                } else {
+                    linkOnce(from, name, seen.stamp());
+                }
+                file = put(name, seen.stamp(), path, false, true);
+            }
             file.uses++;
             return file;
         } finally {
@@ -623,21 +653,40 @@ final class KeptFiles {
      * Deletes the file if this process does not use it, its last promise was before round {@code before}, and {@code may}
      * returns true.
      *
-     * @return true if the file was deleted
+     * @param trash if not null, the file is renamed to this place
+     * @return true if the file has left {@code kept/}
      */
-    boolean deleteIfUnused(Kept file, long before, BooleanSupplier may) throws StorageException {
+    boolean removeIfUnused(Kept file, long before, BooleanSupplier may, @Nullable String trash) throws StorageException {
         Lock lock = lock(file.name);
         try {
-            boolean isUnused = file.uses == 0 && file.round < before && files.get(file.name) == file;
-            if (!isUnused || !may.getAsBoolean()) {
+            if (!isFree(file, before) || !may.getAsBoolean()) {
                 return false;
             }
-            disk.delete(file.place());
+            if (trash == null || disk.isFree(file.place())) {
+                disk.delete(file.place());
+            } else {
+                disk.rename(file.place(), trash);
+            }
             remove(file.name);
             return true;
         } finally {
             lock.unlock();
         }
+    }
+
+    /** Returns true if this process does not use the file, and its last promise was before round {@code before}. */
+    boolean isUnused(Kept file, long before) {
+        Lock lock = lock(file.name);
+        try {
+            return isFree(file, before);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Requires the lock. */
+    private boolean isFree(Kept file, long before) {
+        return file.uses == 0 && file.round < before && files.get(file.name) == file;
     }
 
     /** Returns true if this node promised the file in round {@code since} or later. */

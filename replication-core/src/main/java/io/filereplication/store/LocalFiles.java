@@ -1,5 +1,8 @@
 package io.filereplication.store;
 
+import java.util.stream.Stream;
+import java.time.Instant;
+import java.time.Duration;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -163,11 +166,11 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException;
 
     /**
-     * Tells the store that the manifest no longer has these entries. If this node keeps their bytes but has not published them, for
+     * Tells the store that a change has removed these entries and registered {@code puts}. If this node keeps their bytes but has not published them, for
      * example because it was down, they can be restored for a while like removed files. Never blocks: the thread that applies the log
      * calls this method.
      */
-    void deregistered(List<FileEntry> entries);
+    void deregistered(List<FileEntry> entries, List<FileEntry> puts);
 
     /** Tells the store the new attributes of a file, for a later restore. Never blocks. */
     void attributesChanged(FileEntry entry);
@@ -178,7 +181,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     List<FilePath> leftovers();
 
-    /** Deletes files that no log entry can need any more, and partial files that this node does not need. */
+    /** Deletes the files that no log entry can need any more, or moves them to the trash. Enforces the limits of the trash. */
     void collect() throws StorageException;
 
     /**
@@ -235,8 +238,46 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         return placed.orThrow();
     }
 
-    /** Returns the removed files whose paths begin with {@code prefix} and whose bytes are still kept. From memory. */
-    List<DeletedFile> deleted(String prefix);
+    /**
+     * Returns the files of the trash whose paths begin with {@code prefix}, sorted by path and then by time. A file belongs to the trash as
+     * soon as it has lost its path. The stream reads the disk as it goes, needs little heap, and holds nothing that must be closed.
+     */
+    Stream<DeletedFile> deleted(String prefix);
+
+    /** Returns true if the trash has the file of this entry. */
+    boolean isInTrash(FileEntry entry) throws StorageException;
+
+    /** The size and the limits of the trash. From memory. */
+    TrashStatus trash();
+
+    /**
+     * Deletes files of the trash for good. Blocks while it deletes them, and then at most {@code timeout} until no log entry can need the
+     * most recent ones, which takes a quorum.
+     *
+     * @param path empty for all files. Otherwise a file, or a directory with or without a '/' at its end
+     */
+    Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException;
+
+    /**
+     * The state of the trash.
+     *
+     * @param bytes the sum of the files' sizes
+     * @param oldest when the oldest file lost its path; null if there is none
+     * @param time how long files stay; zero if the trash is off
+     * @param maxBytes the limit for the sum of the files' {@linkplain TrashLimits#countedBytes counted bytes}; 0 if the trash is off
+     * @param earlyFiles the files that this process has deleted before their time, because of that limit or for free space
+     */
+    record TrashStatus(
+            long files, long bytes, @Nullable Instant oldest, Duration time, long maxBytes, long earlyFiles) {}
+
+    /**
+     * The result of {@link #emptyTrash}.
+     *
+     * @param files the number of files that are gone
+     * @param bytes their size
+     * @param remainingFiles the files that are still on the disk, because a log entry or a view may need them. They go as soon as possible
+     */
+    record Emptied(long files, long bytes, long remainingFiles) {}
 
     /**
      * Keeps a deleted file, so that it can be registered again. Hashes the file.
@@ -288,7 +329,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * @param files their number
      * @param bytes their size
      * @param first the first of them in path order, at most {@value #MOST_NAMED}
-     * @param areRestorable true if there is enough space to keep them all for a while after their removal
+     * @param areRestorable true if they all fit into the trash
      */
     record Surplus(long files, long bytes, List<FilePath> first, boolean areRestorable) {
         public static final int MOST_NAMED = 5;

@@ -284,7 +284,7 @@ final class Publisher {
         Switched effect = names.effect(removed);
         watchers.forEach(watcher -> watcher.accept(effect));
         taken.forEach(path -> noteRemoval(path, names.refusal(path)));
-        parts.collector().keptOld(names.oldSizes());
+        parts.collector().switched(effect);
         return removed;
     }
 

@@ -133,7 +133,7 @@ final class Puts {
             if (ended) {
                 throw new IllegalStateException("The put of " + path + " has ended");
             }
-            reserved.use(bytes.remaining());
+            parts.use(reserved, bytes.remaining());
             ByteBuffer toHash = bytes.duplicate();
             out.write(bytes, out.length());
             hasher.update(toHash);
@@ -265,21 +265,6 @@ final class Puts {
                 isOver = true;
                 undurable.remove(Names.of(path, content.whole()), this);
                 drop(name, out);
-            }
-        }
-    }
-
-    /** Fsyncs {@code kept/}. The caller has marked the file as in use and counted the put. */
-    private PendingFile keep(Kept file, FilePath path, PrefixDigests content) throws StorageException {
-        Durable result = new Durable(file, path, content.whole(), content.sizeBytes());
-        boolean durable = false;
-        try {
-            kept.sync();
-            durable = true;
-            return result;
-        } finally {
-            if (!durable) {
-                result.close();
             }
         }
     }
@@ -550,11 +535,11 @@ final class Puts {
         FileEntry entry = deleted.entry();
         beginPut(maxPuts);
         String name = Names.of(entry);
-        Kept file = kept.use(name);
+        Kept file = null;
         PrefixDigests content = null;
         try {
-            PrefixDigests found =
-                    file == null ? null : contents.rehash(file, entry.path(), entry.sha256(), Contents.NO_PROGRESS);
+            file = reuse.takeBack(deleted);
+            PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
             // The promise also protects the bytes if this process ends.
             content = kept.promise(name) == KeptFiles.NEVER ? null : found;
         } finally {
@@ -568,6 +553,6 @@ final class Puts {
         if (file == null || content == null) {
             throw new StorageException("The bytes of " + entry.path() + " are no longer kept: put the file again");
         }
-        return keep(file, entry.path(), content);
+        return new Linked(file, entry.path(), entry);
     }
 }

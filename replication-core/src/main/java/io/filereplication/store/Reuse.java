@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
@@ -214,24 +215,81 @@ final class Reuse {
     // Receiving.
 
     /**
-     * Keeps the content of {@code entry} if this disk has it under another path, or has its parts. The caller has protected the entry's
+     * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The caller has protected the entry's
      * partial file from other threads, and has found no kept file.
      *
      * @return true if the content is kept now
      */
     boolean find(FileEntry entry) throws StorageException {
-        if (!ContentIndex.covers(entry.sizeBytes())) {
-            return false;
-        }
+        boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
-        if (linked == null) {
+        if (linked == null && isLarge) {
             linked = linkHashed(entry, Contents.NO_PROGRESS);
+        }
+        if (linked == null) {
+            linked = takeFromTrash(entry, null, Contents.NO_PROGRESS);
         }
         if (linked != null) {
             kept.release(linked);
             return true;
         }
-        return build(entry, List.of(whole(entry))) || build(entry, takeRecipe(entry));
+        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, takeRecipe(entry)));
+    }
+
+    /** Hashes and keeps a file that has lost its path. The result is in use until it is released; null if no intact copy is left. */
+    @Nullable
+    Kept takeBack(DeletedFile deleted) throws StorageException {
+        FileEntry entry = deleted.entry();
+        Kept file = rehashOrRelease(kept.use(Names.of(entry)), entry, Contents.NO_PROGRESS);
+        return file != null ? file : takeFromTrash(entry, deleted, Contents.NO_PROGRESS);
+    }
+
+    /**
+     * Links the entry's file from the trash into {@code kept/}, and hashes it. It stays in the trash until it is published, so a change that
+     * fails loses nothing. The result is in use until it is released.
+     *
+     * @param restored null if the file can be fetched instead
+     */
+    private @Nullable Kept takeFromTrash(FileEntry entry, @Nullable DeletedFile restored, LongConsumer progress)
+            throws StorageException {
+        for (Trash.Place place : parts.trash().places(entry)) {
+            Kept found = null;
+            try {
+                found = kept.adopt(place.onDisk(), place.name(), entry.path(), false);
+            } catch (StorageException e) {
+                if (restored == null) {
+                    LOG.debug("{} cannot be linked", place.onDisk(), e);
+                } else if (e.kind() == StorageException.Kind.NO_LINKS) {
+                    found = kept.adopt(place.onDisk(), place.name(), entry.path(), true);
+                    journal.removed().putIfAbsent(place.name(), new Removed(restored, true));
+                    parts.trash().renamed(place);
+                } else {
+                    throw e;
+                }
+            }
+            Kept file = rehashOrRelease(found, entry, progress);
+            if (file != null) {
+                return file;
+            }
+            if (found != null) {
+                parts.log().warn(LOG, "the trash has a damaged copy of {}, which is deleted", entry.version());
+                parts.trash().drop(place);
+            }
+        }
+        return null;
+    }
+
+    private @Nullable Kept rehashOrRelease(@Nullable Kept file, FileEntry entry, LongConsumer progress)
+            throws StorageException {
+        boolean isIntact = false;
+        try {
+            isIntact = file != null && contents.rehash(file, entry.path(), entry.sha256(), progress) != null;
+            return isIntact ? file : null;
+        } finally {
+            if (file != null && !isIntact) {
+                kept.release(file);
+            }
+        }
     }
 
     /** Hashes the kept files of this content until one is intact, and links that one. The result is in use until it is released. */
@@ -285,6 +343,9 @@ final class Reuse {
             }
         }
         Kept linked = linkHashed(entry, progress);
+        if (linked == null) {
+            linked = takeFromTrash(entry, null, progress);
+        }
         try {
             return linked != null && kept.promise(linked.name()) != KeptFiles.NEVER;
         } finally {

@@ -1,5 +1,8 @@
 package io.filereplication.store;
 
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import java.time.Duration;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -23,7 +26,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -51,6 +53,7 @@ import org.slf4j.LoggerFactory;
  *   .filereplication/journal-4       what was published and removed ({@link Journal})
  *   .filereplication/partial/NAME    a file that is being received or put
  *   .filereplication/kept/NAME       a complete file without a path ({@link KeptFiles})
+ *   .filereplication/trash/17/NAME   a deleted or replaced file ({@link Trash})
  *   .filereplication/digests/SHA256  digests of each MiB of a larger file ({@link DigestStore})
  * </pre>
  *
@@ -127,10 +130,11 @@ public final class Store implements LocalFiles {
      * @throws StorageException also if the files belong to another group or a newer build; {@code disk} then stays open
      */
     public static Store open(Disk disk, StoreHost host, int maxPuts) throws StorageException {
-        return open(disk, host, maxPuts, Runtime.getRuntime().maxMemory());
+        return open(disk, host, maxPuts, TrashLimits.DEFAULT);
     }
 
-    static Store open(Disk disk, StoreHost host, int maxPuts, long heapBytes) throws StorageException {
+    /** Like {@link #open(Disk, StoreHost, int)}, with other limits of the trash. */
+    public static Store open(Disk disk, StoreHost host, int maxPuts, TrashLimits limits) throws StorageException {
         if (maxPuts < 1) {
             throw new IllegalArgumentException("mostPuts is " + maxPuts + ", it must be at least 1");
         }
@@ -142,7 +146,7 @@ public final class Store implements LocalFiles {
         Journal journal = Journal.open(disk, host.group(), log);
         boolean opened = false;
         try {
-            Store store = new Store(StoreParts.of(disk, host, journal, log, heapBytes), maxPuts);
+            Store store = new Store(StoreParts.of(disk, host, journal, log, limits), maxPuts);
             store.start();
             opened = true;
             return store;
@@ -157,7 +161,7 @@ public final class Store implements LocalFiles {
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();
-        kept.load(journal.deleted());
+        kept.load(journal.removed());
         Switch.finish(disk, journal, kept, log);
         for (String name : disk.list(Names.PARTIAL)) {
             // A file with a second hard link is already kept or published, so it must not be written to.
@@ -168,7 +172,8 @@ public final class Store implements LocalFiles {
                 disk.delete(Names.inPartial(name));
             }
         }
-        journal.deleted().keySet().removeIf(name -> kept.get(name) == null);
+        journal.removed().keySet().removeIf(name -> kept.get(name) == null);
+        parts.trash().load();
         reuse.start();
         dropStrayDigests();
         nameForeignFiles();
@@ -283,7 +288,27 @@ public final class Store implements LocalFiles {
                 && !isOther
                 && !foreign.isOther(path, sha256, seen.stamp())
                 && !foreign.isUnreadable(path, seen.stamp());
-        return mayBe ? new Opening.NotReady() : new Opening.NotHere();
+        if (mayBe) {
+            return new Opening.NotReady();
+        }
+        opened = openTrash(path, sha256, sizeBytes);
+        return opened == null ? new Opening.NotHere() : new Opening.Opened(opened);
+    }
+
+    /** A reader, or a peer that makes a view, may need a file long after it was replaced. */
+    private @Nullable OpenBytes openTrash(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+        Disk.Reader in = parts.trash().open(path, sha256, sizeBytes);
+        OpenBytes opened = in == null ? null : opened(path, in, in.stamp(), sha256);
+        boolean isIntact = false;
+        try {
+            isIntact = opened != null
+                    && (ContentIndex.covers(sizeBytes) || contents.hasContent(path, opened.in(), sha256));
+            return isIntact ? opened : null;
+        } finally {
+            if (opened != null && !isIntact) {
+                opened.close();
+            }
+        }
     }
 
     private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
@@ -470,8 +495,11 @@ public final class Store implements LocalFiles {
                         .map(PublishedFile::path)
                         .limit(Surplus.MOST_NAMED)
                         .toList(),
-                collector.canKeep(
-                        surplus.stream().mapToLong(file -> file.entry().sizeBytes())));
+                surplus.stream()
+                                .mapToLong(file ->
+                                        TrashLimits.countedBytes(file.entry().sizeBytes()))
+                                .sum()
+                        <= parts.trash().status().maxBytes());
     }
 
     @Override
@@ -482,10 +510,14 @@ public final class Store implements LocalFiles {
         }
         Matcher noticed = NOTICED.matcher(why);
         Instant since = noticed.find() ? Instant.parse(noticed.group(1)) : null;
-        return deleted("").stream()
+        // Nothing leaves kept/ meanwhile.
+        return journal.removed().values().stream()
+                .map(Removed::file)
+                .sorted(TrashListing.BY_PATH.thenComparing(DeletedFile::at))
                 .filter(file -> {
                     FileEntry registered = manifest.get(file.entry().path());
                     return registered != null
+                            && kept.get(Names.of(file.entry())) != null
                             && !registered.hasContentOf(file.entry())
                             && !ofNewHistory.contains(Names.of(file.entry()))
                             && (since == null || wasHereAt(since, file));
@@ -616,20 +648,20 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void deregistered(List<FileEntry> entries) {
+    public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
+        // A published file is recorded when it loses its path.
+        List<FileEntry> unpublished =
+                entries.stream().filter(entry -> !journal.has(entry)).toList();
         List<DeletedFile> deleted = new ArrayList<>();
-        for (FileEntry entry : entries) {
-            if (journal.has(entry)) {
-                // A published file is recorded when it loses its path.
-                continue;
-            }
-            if (!journal.deleted().containsKey(Names.of(entry))) {
+        Predicate<FileEntry> isMoved = Moves.among(unpublished.isEmpty() ? List.of() : entries, puts);
+        for (FileEntry entry : unpublished) {
+            String name = Names.of(entry);
+            if (!journal.removed().containsKey(name)) {
                 leftovers.add(entry, manifest.appliedIndex());
             }
-            Kept file = kept.get(Names.of(entry));
-            if (file != null) {
+            if (kept.get(name) != null) {
                 DeletedFile known = new DeletedFile(entry, Instant.ofEpochMilli(parts.now()));
-                if (journal.deleted().putIfAbsent(file.name(), known) == null) {
+                if (journal.removed().putIfAbsent(name, new Removed(known, !isMoved.test(entry))) == null) {
                     deleted.add(known);
                 }
             }
@@ -659,11 +691,12 @@ public final class Store implements LocalFiles {
         } finally {
             switching.unlock();
         }
+        collector.removed(files.stream().map(DeletedFile::entry).toList());
     }
 
     @Override
     public void collect() throws StorageException {
-        var unused = collector.collect(0);
+        collector.collect();
     }
 
     @Override
@@ -752,13 +785,30 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public List<DeletedFile> deleted(String prefix) {
-        return journal.deleted().entrySet().stream()
-                .filter(file -> file.getValue().entry().path().startsWith(prefix) && kept.get(file.getKey()) != null)
-                .map(Map.Entry::getValue)
-                .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
-                        .thenComparing(DeletedFile::at))
-                .toList();
+    public Stream<DeletedFile> deleted(String prefix) {
+        return parts.trash().list(prefix);
+    }
+
+    @Override
+    public boolean isInTrash(FileEntry entry) throws StorageException {
+        return parts.trash().has(entry);
+    }
+
+    @Override
+    public TrashStatus trash() {
+        return parts.trash().status();
+    }
+
+    @Override
+    public Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
+        switching.lockInterruptibly();
+        try {
+            // Otherwise a power loss could give a deleted file its path again, and the next start would keep it.
+            journal.syncDirectories();
+        } finally {
+            switching.unlock();
+        }
+        return collector.emptyTrash(path, timeout);
     }
 
     @Override

@@ -16,6 +16,7 @@ record StoreParts(
         StoreHost host,
         Journal journal,
         KeptFiles kept,
+        Trash trash,
         DigestStore digests,
         Collector collector,
         SpaceReservations reservations,
@@ -24,18 +25,20 @@ record StoreParts(
         FileHasher hasher,
         NodeLog log,
         Lock switching) {
-    static StoreParts of(Disk disk, StoreHost host, Journal journal, NodeLog log, long heapBytes)
+    static StoreParts of(Disk disk, StoreHost host, Journal journal, NodeLog log, TrashLimits limits)
             throws StorageException {
         Lock switching = host.scheduler().newLock();
         KeptFiles kept = new KeptFiles(disk, host.scheduler()::newLock, host.manifest()::round);
         DigestStore digests = new DigestStore(disk);
+        Trash trash = new Trash(disk, journal, kept, digests, host, log, limits);
         return new StoreParts(
                 disk,
                 host,
                 journal,
                 kept,
+                trash,
                 digests,
-                new Collector(disk, journal, kept, digests, host, log, heapBytes),
+                new Collector(disk, journal, kept, trash, host, log),
                 new SpaceReservations(disk),
                 new Writeback(disk, host.scheduler()),
                 new ForeignFiles(),
@@ -52,16 +55,30 @@ record StoreParts(
         return host.clock().millis();
     }
 
-    /** Reserves disk space for a file. Deletes kept files if there is not enough. */
+    /** Reserves disk space for a file. The trash gives way if there is not enough. */
     SpaceReservations.Reservation reserve(long bytes) throws StorageException {
         try {
             return reservations.reserve(bytes);
         } catch (StorageException e) {
-            if (e.kind() != StorageException.Kind.NO_ROOM) {
-                throw e;
-            }
-            collector.freeSpace(() -> reservations.missing(bytes));
+            freeSpace(e, bytes);
             return reservations.reserve(bytes);
         }
+    }
+
+    /** Uses reserved space for a file whose size was not known. The trash gives way if there is not enough. */
+    void use(SpaceReservations.Reservation reserved, long bytes) throws StorageException {
+        try {
+            reserved.use(bytes);
+        } catch (StorageException e) {
+            freeSpace(e, Math.max(bytes, SpaceReservations.STEP_BYTES));
+            reserved.use(bytes);
+        }
+    }
+
+    private void freeSpace(StorageException failure, long bytes) throws StorageException {
+        if (failure.kind() != StorageException.Kind.NO_ROOM) {
+            throw failure;
+        }
+        collector.freeSpace(() -> reservations.missing(bytes));
     }
 }

@@ -1,5 +1,8 @@
 package io.filereplication.store;
 
+import org.slf4j.LoggerFactory;
+import org.slf4j.Logger;
+import java.util.ArrayList;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -19,10 +22,12 @@ import org.jspecify.annotations.Nullable;
  * @param isDistrusted true if the node has found that the files do not match its manifest
  * @param appliedIndex the last log index that the journal knows, or -1
  * @param published the published files, in path order
- * @param deleted the files that recently lost their path
+ * @param deleted the files that recently lost their path, with those of the trash
  */
 public record StoredJournal(
         String history, boolean isDistrusted, long appliedIndex, List<FileEntry> published, List<DeletedFile> deleted) {
+    private static final Logger LOG = LoggerFactory.getLogger(StoredJournal.class);
+
     /** The content of a storage root that no node has used. */
     public static final StoredJournal EMPTY = new StoredJournal("", false, -1, List.of(), List.of());
 
@@ -33,6 +38,15 @@ public record StoredJournal(
      */
     public static StoredJournal read(Disk disk, GroupId group, NodeLog log) throws StorageException {
         try (Journal journal = Journal.open(new DryRunDisk(disk), group, log)) {
+            List<DeletedFile> deleted = new ArrayList<>();
+            for (long number : TrashBatch.numbers(disk)) {
+                try {
+                    deleted.addAll(new TrashList(disk, TrashBatch.place(number, TrashBatch.LIST)).rest());
+                } catch (StorageException e) {
+                    log.warn(LOG, "ignores a part of the trash. {}", e.getMessage());
+                }
+            }
+            journal.removed().values().forEach(file -> deleted.add(file.file()));
             return new StoredJournal(
                     journal.note(Note.HISTORY),
                     !journal.note(Note.DISTRUST).isEmpty(),
@@ -40,7 +54,7 @@ public record StoredJournal(
                     journal.published().values().stream()
                             .map(PublishedFile::entry)
                             .toList(),
-                    List.copyOf(journal.deleted().values()));
+                    deleted);
         }
     }
 

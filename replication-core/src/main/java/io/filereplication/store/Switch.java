@@ -20,7 +20,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
-import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -365,11 +364,6 @@ final class Switch {
     @Nullable
     StorageException refusal(FilePath path) {
         return refusals.get(path.value());
-    }
-
-    /** Sizes of the files that lost their name, in bytes. */
-    LongStream oldSizes() {
-        return old.values().stream().mapToLong(file -> file.seen.stamp().sizeBytes());
     }
 
     /** Crash recovery: repeats steps 3 and 4 for the switches after the journal's beginning, because their renames may not be durable. */

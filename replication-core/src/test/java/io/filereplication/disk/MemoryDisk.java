@@ -587,7 +587,7 @@ public final class MemoryDisk implements Disk {
         }
     }
 
-    /** Returns the names in the store's own {@code directory}, which is {@code kept} or {@code partial}. */
+    /** Returns the names in the store's own {@code directory}, such as {@code kept}, and below it. */
     public synchronized List<String> ownNames(String directory) {
         String prefix = Names.OWN + "/" + directory + "/";
         return names.keySet().stream()

@@ -267,7 +267,7 @@ class PullerOutcomesTest {
                 .hasSize(1);
 
         node.advance(Duration.ofHours(23));
-        List<DeletedFile> deleted = node.files.files().deleted("f");
+        List<DeletedFile> deleted = node.files.files().deleted("f").toList();
         assertThat(deleted).hasSize(300);
         for (DeletedFile file : deleted) {
             FilePath path = file.entry().path();

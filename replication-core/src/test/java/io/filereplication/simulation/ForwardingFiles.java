@@ -1,5 +1,7 @@
 package io.filereplication.simulation;
 
+import java.time.Duration;
+import java.util.stream.Stream;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -173,8 +175,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void deregistered(List<FileEntry> entries) {
-        files.deregistered(entries);
+    public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
+        files.deregistered(entries, puts);
     }
 
     @Override
@@ -198,8 +200,23 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public List<DeletedFile> deleted(String prefix) {
+    public Stream<DeletedFile> deleted(String prefix) {
         return files.deleted(prefix);
+    }
+
+    @Override
+    public boolean isInTrash(FileEntry entry) throws StorageException {
+        return files.isInTrash(entry);
+    }
+
+    @Override
+    public TrashStatus trash() {
+        return files.trash();
+    }
+
+    @Override
+    public Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
+        return files.emptyTrash(path, timeout);
     }
 
     @Override

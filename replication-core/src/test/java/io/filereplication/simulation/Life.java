@@ -574,7 +574,7 @@ final class Life {
 
     /** Takes a deleted file back, as an operator does. Blocks. */
     void restore() {
-        List<DeletedFile> deleted = files().deleted("").stream()
+        List<DeletedFile> deleted = files().deleted("")
                 .filter(file -> node.keepsWhole(file.entry()))
                 .toList();
         if (!deleted.isEmpty()) {

@@ -190,7 +190,11 @@ final class SimulatedDisk implements Disk {
         boolean[] done = {false};
         try {
             change("rename", name + " " + other, () -> {
+                byte[] trashed = other.startsWith(OWN + "/trash/") ? disk.bytes(name) : null;
                 disk.rename(name, other);
+                if (trashed != null) {
+                    node.world().checks().keptFileDeleted(node, name.substring(KEPT.length()), trashed);
+                }
                 nameChanged(name);
                 nameChanged(other);
                 done[0] = true;

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import java.util.stream.Stream;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
@@ -484,9 +485,14 @@ final class SimulatedNode {
 
     /** Whether the entry's bytes are kept here and good. */
     boolean keepsWhole(FileEntry entry) {
-        byte[] kept =
-                disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(entry.path(), entry.sha256()));
-        return Arrays.equals(kept, world.book().contentOf(entry.sha256()));
+        String name = MemoryDisk.nameOf(entry.path(), entry.sha256());
+        return Stream.concat(
+                        Stream.of("kept/" + name),
+                        disk.ownNames("trash").stream()
+                                .filter(each -> each.endsWith(name))
+                                .map(each -> "trash/" + each))
+                .map(place -> disk.bytes(FilePath.RESERVED_SEGMENT + "/" + place))
+                .anyMatch(bytes -> Arrays.equals(bytes, world.book().contentOf(entry.sha256())));
     }
 
     /** True if this content of the path is on the disk, or was until the disturbance changed it. */

@@ -15,7 +15,6 @@ import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -113,14 +112,14 @@ final class CollectorTest {
         assertThat(hold(file)).isEqualTo(2);
         disk = disk.losePower();
         store = fixture.open(disk);
-        store.deregistered(List.of(file, entry("b", CONTENT, 2)));
+        store.deregistered(List.of(file, entry("b", CONTENT, 2)), List.of());
         store.opened();
         assertCanBeRestored(file);
 
         disk = disk.losePower();
         start();
         assertCanBeRestored(file);
-        try (PendingFile restored = store.keepDeleted(store.deleted("").get(0))) {
+        try (PendingFile restored = store.keepDeleted(store.deleted("").toList().get(0))) {
             assertThat(restored.sha256()).isEqualTo(file.sha256());
         }
         fixture.now = fixture.now.plus(Duration.ofDays(2));
@@ -132,7 +131,7 @@ final class CollectorTest {
     void aFileThatIsDeletedBeforeItIsPublishedCanBeRestored() throws Exception {
         FileEntry file = entry("a", CONTENT, 1);
         store.keep(List.of(StoreFixture.receive(store, file, CONTENT)));
-        store.deregistered(List.of(file));
+        store.deregistered(List.of(file), List.of());
         assertCanBeRestored(file);
 
         disk = disk.losePower();
@@ -313,85 +312,5 @@ final class CollectorTest {
         fixture.scheduler.runLater();
         assertThat(fixture.endedRounds).containsExactly(2L);
         assertThat(isKept()).isFalse();
-    }
-
-    /** Deletes or replaces files in quick succession, without a scan. */
-    @Test
-    void keepsDeletedFilesUpToATenthOfTheDisk() throws Exception {
-        disk = new MemoryDisk(128 << 20);
-        start();
-        store.collect();
-        for (int i = 1; i <= 40; i++) {
-            fixture.pull(store, "f" + i % 7, bytes(10 << 17, i), 2L * i);
-            if (i % 3 == 0) {
-                fixture.manifest.delete(FilePath.of("f" + i % 7), 2L * i + 1);
-                store.remove(List.of(FilePath.of("f" + i % 7)));
-            }
-            fixture.now = fixture.now.plusSeconds(1);
-            fixture.scheduler.runLater(); // the present round ends if a file waits for that
-            assertThat(disk.list(Names.KEPT)).hasSizeLessThanOrEqualTo(11);
-        }
-        assertThat(disk.list(Names.KEPT)).hasSizeGreaterThanOrEqualTo(8);
-        assertThat(disk.list(Names.DIGESTS)).hasSizeBetween(1, 7 + 11);
-        Instant oldest = fixture.now.minusSeconds(20);
-        assertThat(store.deleted("")).isNotEmpty().allMatch(file -> file.at().isAfter(oldest));
-    }
-
-    /** On a full disk, people delete files in a hurry. A file that does not fit in any case must not take their way back. */
-    @Test
-    void keepsDeletedFilesIfAFileDoesNotFitEvenWithoutThem() throws Exception {
-        disk = new MemoryDisk(8 << 20);
-        start();
-        pullAndDelete(1);
-        fixture.manifest.round(fixture.manifest.round() + 1);
-        assertThatThrownBy(() -> store.receive(entry("large", bytes(9 << 20, 1), 5)))
-                .hasMessageContaining("No room");
-        assertThat(store.deleted("")).hasSize(1);
-    }
-
-    /** Each deleted file needs heap, no matter how small it is. */
-    @Test
-    void keepsDeletedFilesUpToATenthOfTheHeap() throws Exception {
-        startWithHeapForTenDeletedFiles();
-        for (int i = 1; i <= 40; i++) {
-            pullAndDelete(i);
-            assertThat(store.deleted("")).hasSizeLessThanOrEqualTo(11);
-        }
-        assertThat(store.deleted("")).hasSizeGreaterThanOrEqualTo(8);
-        assertThat(disk.list(Names.KEPT)).hasSameSizeAs(store.deleted(""));
-    }
-
-    /** The disk first refuses all deletions, and then those of one file. No scan runs here, so a switch must start each collection. */
-    @Test
-    void collectsAgainWhatTheDiskRefusedToDelete() throws Exception {
-        startWithHeapForTenDeletedFiles();
-        disk.failWhen(StorageException.Kind.FAILED, step -> step.startsWith("delete " + Names.KEPT));
-        for (int i = 1; i <= 20; i++) {
-            pullAndDelete(i);
-        }
-        assertThat(store.deleted("")).hasSize(20);
-        String stuck = Names.of(FilePath.of("f1"), entry("f1", CONTENT, 2).sha256());
-        disk.failWhen(StorageException.Kind.FAILED, step -> step.equals("delete " + Names.KEPT + "/" + stuck));
-        for (int i = 21; i <= 25; i++) {
-            pullAndDelete(i);
-        }
-        assertThat(store.deleted("")).hasSizeLessThanOrEqualTo(11);
-        assertThat(disk.list(Names.KEPT)).contains(stuck).hasSameSizeAs(store.deleted(""));
-    }
-
-    private void startWithHeapForTenDeletedFiles() throws StorageException {
-        fixture.heapBytes = 10L * Collector.KEPT_PART * Collector.HEAP_BYTES;
-        disk = new MemoryDisk();
-        start();
-        store.collect();
-    }
-
-    private void pullAndDelete(int number) throws Exception {
-        FilePath path = FilePath.of("f" + number);
-        fixture.pull(store, path.value(), CONTENT, 2L * number);
-        fixture.manifest.delete(path, 2L * number + 1);
-        store.remove(List.of(path));
-        fixture.now = fixture.now.plusSeconds(1);
-        fixture.scheduler.runLater(); // the present round ends if a file waits for that
     }
 }

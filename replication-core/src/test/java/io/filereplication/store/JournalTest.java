@@ -100,7 +100,7 @@ final class JournalTest {
             assertThat(files(journal)).isEqualTo("a:3 c:4?");
             assertThat(journal.note(Note.SCRUB)).isEqualTo("half");
             assertThat(journal.appliedIndex()).isEqualTo(3);
-            assertThat(journal.deleted().values())
+            assertThat(journal.removed().values().stream().map(Removed::file))
                     .extracting(file -> file.entry().path() + "@" + file.at().toEpochMilli())
                     .containsExactlyInAnyOrder("a@1002", "b@2000");
             journal.renew();

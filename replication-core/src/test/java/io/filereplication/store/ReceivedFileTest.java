@@ -201,7 +201,7 @@ final class ReceivedFileTest {
         removesOnce.set(store);
 
         List<Long> rounds = store.hold(List.of(entry), true);
-        fixture.now = fixture.now.plus(Collector.RESTORABLE.multipliedBy(2));
+        fixture.now = fixture.now.plus(TrashLimits.DEFAULT.time().multipliedBy(2));
         store.collect();
 
         assertThat(disk.list(Names.KEPT)).isEmpty();
@@ -275,7 +275,7 @@ final class ReceivedFileTest {
         assertThat(store.keep(List.of(receive(store, unwanted, content)))).containsExactly(Optional.empty());
         assertThat(disk.delete(Names.inKept(Names.of(entry)))).isTrue();
         fixture.manifest.delete(entry.path(), 3);
-        store.deregistered(List.of(entry));
+        store.deregistered(List.of(entry), List.of());
         store.collect();
         assertThat(store.isKept(unwanted)).isFalse();
     }

@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import io.filereplication.DeletedFile;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.served;
@@ -315,7 +316,7 @@ final class ReuseTest {
     void theOldPathOfAMovedFileIsRestoredAsACopy() throws Exception {
         move(A, B);
         restart();
-        try (PendingFile restored = store.keepDeleted(store.deleted("").get(0))) {
+        try (PendingFile restored = store.keepDeleted(new DeletedFile(A, fixture.now))) {
             register(entry("a", LARGE, 3), B);
             assertThat(change(List.of(A))).containsExactly(Result.POSTPONED);
             assertThat(receive(A)).isTrue();
@@ -405,7 +406,7 @@ final class ReuseTest {
         fixture.manifest.round(5);
         store.collect();
 
-        assertThat(store.deleted("")).hasSize(2);
+        assertThat(store.deleted("")).extracting(file -> file.entry().path()).containsExactly(small.path());
     }
 
     @Test

@@ -41,8 +41,7 @@ public final class StoreFixture {
     /** True if this node wants files of other nodes. */
     boolean wantsAll = true;
 
-    /** Maximum size of the heap that the store believes to have. */
-    long heapBytes = Runtime.getRuntime().maxMemory();
+    TrashLimits limits = TrashLimits.DEFAULT;
 
     final List<Long> endedRounds = new ArrayList<>();
 
@@ -59,7 +58,7 @@ public final class StoreFixture {
                 },
                 scheduler,
                 () -> now);
-        return Store.open(disk, host, Store.MAX_PUTS, heapBytes);
+        return Store.open(disk, host, Store.MAX_PUTS, limits);
     }
 
     /** Opens a store and its writer session. */
@@ -182,6 +181,7 @@ public final class StoreFixture {
     static final class StillTime implements Scheduler {
         final Deque<Runnable> later = new ArrayDeque<>();
         Duration slept = Duration.ZERO;
+        Duration lastDelay = Duration.ZERO;
 
         @Override
         public synchronized long nanoTime() {
@@ -196,12 +196,13 @@ public final class StoreFixture {
         @Override
         public synchronized Cancellable schedule(Duration delay, Runnable task) {
             later.add(task);
-            return () -> {};
+            lastDelay = delay;
+            return () -> later.remove(task);
         }
 
         /** Runs all tasks that are scheduled now. */
         void runLater() {
-            for (int left = later.size(); left > 0; left--) {
+            for (int left = later.size(); left > 0 && !later.isEmpty(); left--) {
                 later.remove().run();
             }
         }

@@ -519,7 +519,7 @@ final class StoreTest {
         remove(A);
         restart();
 
-        List<DeletedFile> deleted = store.deleted("d/");
+        List<DeletedFile> deleted = store.deleted("d/").toList();
         assertThat(deleted).hasSize(1);
         assertThat(deleted.get(0).entry()).isEqualTo(entry);
         fixture.manifest.round(2);
@@ -537,7 +537,7 @@ final class StoreTest {
 
         fixture.manifest.delete(A, 4);
         remove(A);
-        fixture.now = fixture.now.plus(Collector.RESTORABLE).plusSeconds(1);
+        fixture.now = fixture.now.plus(TrashLimits.DEFAULT.time()).plusSeconds(1);
         fixture.manifest.round(3);
         store.collect();
         assertThat(kept()).isEmpty();
@@ -852,14 +852,10 @@ final class StoreTest {
         FileEntry next = entry("next", content, 20);
         fixture.manifest.register(next);
 
-        assertThatThrownBy(() -> store.receive(next))
-                .as("kept files are promised until the round is over")
-                .isInstanceOfSatisfying(
-                        StorageException.class, e -> assertThat(e.kind()).isEqualTo(Kind.NO_ROOM));
-        fixture.scheduler.runLater();
-        assertThat(fixture.endedRounds).containsExactly(1L);
-        assertThat(store.deleted("")).hasSize(2);
         assertThat(publish(store, next, content).result()).isEqualTo(Result.PUBLISHED);
+        assertThat(fixture.endedRounds)
+                .as("the files were promised until the round was over")
+                .containsExactly(1L);
         assertThat(store.deleted(""))
                 .extracting(file -> file.entry().path().value())
                 .containsExactly("f2");

@@ -1,5 +1,7 @@
 package io.filereplication.node.command;
 
+import java.time.Instant;
+import io.filereplication.client.LocalFileReplication;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -37,7 +39,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -246,17 +247,15 @@ final class ChangeRequest {
 
     /** Adds the versions that this node still keeps to {@code restored}, and the entries that they replace. Returns all their paths. */
     private List<FilePath> findKept(List<KeptProto> kept, List<DeletedFile> restored, Map<FilePath, FileEntry> replaced)
-            throws CommandFailure {
+            throws CommandFailure, StorageException {
         List<FileEntry> wanted =
                 kept.stream().map(each -> ManifestCodec.entry(each.getEntry())).toList();
-        Map<FileEntry, DeletedFile> versions = new HashMap<>();
-        RestoreRequests.versionsAround(node, wanted).forEach(file -> versions.put(file.entry(), file));
+        LocalFileReplication files = (LocalFileReplication) node.files();
         for (int i = 0; i < wanted.size(); i++) {
             FilePath path = wanted.get(i).path();
             Optional<FileEntry> present = requirePresent(path, kept.get(i).getReplaces());
-            DeletedFile file = versions.get(wanted.get(i));
-            if (file != null) {
-                restored.add(file);
+            if (files.isVersion(wanted.get(i))) {
+                restored.add(new DeletedFile(wanted.get(i), Instant.now()));
                 present.ifPresent(entry -> replaced.put(path, entry));
             }
         }
@@ -287,8 +286,9 @@ final class ChangeRequest {
     }
 
     private @Nullable DeletedFile lastDeleted(FilePath path) {
-        return node.files().deleted(path.value()).stream()
-                .filter(file -> file.entry().path().equals(path))
+        return ((LocalFileReplication) node.files())
+                .streamDeleted(path.value())
+                .takeWhile(file -> file.entry().path().equals(path))
                 .reduce((earlier, later) -> later)
                 .orElse(null);
     }

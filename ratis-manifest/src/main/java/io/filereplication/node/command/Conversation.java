@@ -1,5 +1,7 @@
 package io.filereplication.node.command;
 
+import java.util.Iterator;
+import java.util.stream.Stream;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -138,11 +140,12 @@ final class Conversation {
     }
 
     /** Sends {@code files} with the registered entries of their paths, a few hundred entries per message. */
-    void deleted(List<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered)
+    void deleted(Stream<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered)
             throws DisconnectedException {
-        for (int from = 0; from < files.size(); from += ENTRIES_AT_ONCE) {
+        for (Iterator<DeletedFile> each = files.iterator(); each.hasNext(); ) {
             DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
-            for (DeletedFile file : files.subList(from, Math.min(files.size(), from + ENTRIES_AT_ONCE))) {
+            while (each.hasNext() && reply.getFilesCount() < ENTRIES_AT_ONCE) {
+                DeletedFile file = each.next();
                 DeletedFileProto.Builder message = DeletedFileProto.newBuilder()
                         .setEntry(ManifestCodec.message(file.entry()))
                         .setAtMillis(file.at().toEpochMilli());

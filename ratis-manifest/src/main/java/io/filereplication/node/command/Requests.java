@@ -1,5 +1,6 @@
 package io.filereplication.node.command;
 
+import io.filereplication.client.LocalFileReplication;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
@@ -120,7 +121,7 @@ public final class Requests {
     }
 
     private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
-        conversation.deleted(node.files().deleted(prefix), node.group().manifest()::get);
+        conversation.deleted(((LocalFileReplication) node.files()).streamDeleted(prefix), node.group().manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 

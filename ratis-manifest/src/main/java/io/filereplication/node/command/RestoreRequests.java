@@ -1,6 +1,5 @@
 package io.filereplication.node.command;
 
-import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
@@ -62,7 +61,7 @@ final class RestoreRequests {
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
-        conversation.deleted(node.files().versions(prefix), node.group().manifest()::get);
+        conversation.deleted(((LocalFileReplication) node.files()).streamVersions(prefix), node.group().manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
@@ -82,16 +81,6 @@ final class RestoreRequests {
         for (FileEntry entry : outdated) {
             conversation.finding(ByteString.copyFrom(entry.path().toUtf8()), "outdated");
         }
-    }
-
-    /** Returns the kept versions among which those of {@code entries} are, so that one search serves a whole change. */
-    static List<DeletedFile> versionsAround(FileReplicationNode node, List<FileEntry> entries) {
-        return entries.isEmpty()
-                ? List.of()
-                : node.files()
-                        .versions(commonPrefix(entries.stream()
-                                .map(entry -> entry.path().value())
-                                .toList()));
     }
 
     /** The directory that contains all paths, or the only path. */

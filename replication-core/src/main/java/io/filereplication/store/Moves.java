@@ -1,0 +1,37 @@
+package io.filereplication.store;
+
+import io.filereplication.FileEntry;
+import io.filereplication.Sha256;
+import java.time.Instant;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Predicate;
+
+/**
+ * Recognizes moves. The log has a move as a delete and a put, which keeps the content and the creation time. A copy or a new file of the
+ * same content has a later creation time.
+ */
+public final class Moves {
+    private Moves() {}
+
+    private record Identity(Sha256 sha256, Instant createdAt) {
+        Identity(FileEntry entry) {
+            this(entry.sha256(), entry.createdAt());
+        }
+    }
+
+    /**
+     * Returns a test for the files {@code old}, which is true if the file is one of {@code arrived}. If more equal files have left than
+     * have arrived, nobody can tell which were moved, and the test is false for all.
+     */
+    public static Predicate<FileEntry> among(Collection<FileEntry> old, Collection<FileEntry> arrived) {
+        if (old.isEmpty() || arrived.isEmpty()) {
+            return entry -> false;
+        }
+        Map<Identity, Integer> missing = new HashMap<>();
+        old.forEach(entry -> missing.merge(new Identity(entry), 1, Integer::sum));
+        arrived.forEach(entry -> missing.computeIfPresent(new Identity(entry), (identity, count) -> count - 1));
+        return entry -> missing.getOrDefault(new Identity(entry), 1) <= 0;
+    }
+}

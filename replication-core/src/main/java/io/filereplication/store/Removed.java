@@ -1,0 +1,42 @@
+package io.filereplication.store;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.disk.Names;
+import java.time.Instant;
+import java.util.List;
+import java.util.function.Predicate;
+
+/**
+ * A kept file that has lost its path.
+ *
+ * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, for the old path of a moved
+ *     file, and after the trash was emptied
+ */
+record Removed(DeletedFile file, boolean isLost) {
+    Removed {
+        isLost = isLost && !file.entry().path().isHidden();
+    }
+
+    /** Describes the files {@code old}, which lose their paths in one step with the arrival of others. */
+    static List<Removed> of(List<FileEntry> old, List<FileEntry> arrived, Instant at) {
+        Predicate<FileEntry> isMoved = Moves.among(old, arrived);
+        return old.stream()
+                .map(entry -> new Removed(new DeletedFile(entry, at), !isMoved.test(entry)))
+                .toList();
+    }
+
+    /** The same file, no longer meant for the trash. */
+    Removed discarded() {
+        return new Removed(file, false);
+    }
+
+    FileEntry entry() {
+        return file.entry();
+    }
+
+    /** The name in {@code kept/}. */
+    String name() {
+        return Names.of(file.entry());
+    }
+}

@@ -1,0 +1,555 @@
+package io.filereplication.store;
+
+import io.filereplication.store.LocalFiles.TrashStatus;
+import io.filereplication.store.LocalFiles.Emptied;
+import io.filereplication.disk.DigestStore;
+import java.time.Duration;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.TreeMap;
+import java.util.Queue;
+import java.util.Optional;
+import java.util.LongSummaryStatistics;
+import java.util.HashSet;
+import java.util.Collection;
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileStamp;
+import io.filereplication.disk.Names;
+import io.filereplication.log.NodeLog;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The deleted and replaced files that no log entry needs any more, and that a user can still restore.
+ *
+ * <pre>
+ *   trash/17/list    the entries of up to 10,000 files that arrived together ({@link TrashList})
+ *   trash/17/NAME    one of these files, with the name that it had in kept/
+ * </pre>
+ *
+ * <p>A file is in the trash if its directory has both its entry and its bytes. The list is durable before the first file arrives, and a
+ * file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for each directory.
+ *
+ * <p>A lost file waits in {@code kept/} until its round is over, and the {@link Collector} then brings it here. For users it is in the trash
+ * from the start, so listings and sizes include the waiting files.
+ *
+ * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the trash is too large
+ * or a new file needs the space.
+ *
+ * <p>Thread-safe. Readers take no lock.
+ */
+final class Trash {
+    static final int BATCH_FILES = 10_000;
+
+    /** Enough for the entry of most files in a list. */
+    static final long LIST_BYTES_PER_FILE = 1 << 10;
+
+    /** Files stay up to this much longer than their time, so that they leave in groups. */
+    private static final Duration EXPIRY_STEP = Duration.ofMinutes(1);
+    /** If space is needed, this part (1/100) of the limit is freed too, so that not every small file starts a collection. */
+    private static final int SPARE_PART = 100;
+    /** The waiting files may exceed the limit by this part (1/10) of it. */
+    private static final int EXCESS_PART = 10;
+    /** Blocks of usual file systems are not larger. */
+    private static final int MAX_BLOCK_BYTES = 64 << 10;
+
+    private static final Logger LOG = LoggerFactory.getLogger(Trash.class);
+
+    private final Disk disk;
+    private final Journal journal;
+    private final KeptFiles kept;
+    private final DigestStore digests;
+    private final StoreHost host;
+    private final NodeLog log;
+    private final TrashLimits limits;
+    /** Held while files come or go. */
+    private final Lock changing;
+
+    private final NavigableMap<Long, TrashBatch> batches = new ConcurrentSkipListMap<>();
+    /** For each directory, the sorted {@linkplain #fingerprint fingerprints} of the large files that this process knows to be intact. */
+    private final Map<Long, long[]> verified = new ConcurrentHashMap<>();
+    /** Files that {@link #dropRestored} deletes. */
+    private final Queue<Restored> restored = new ConcurrentLinkedQueue<>();
+
+    /** Directories that have lost a file since their summary was made. */
+    private final Set<Long> outdated = ConcurrentHashMap.newKeySet();
+
+    private final AtomicBoolean isDropDue = new AtomicBoolean();
+    private final AtomicLong earlyFiles = new AtomicLong();
+
+    private volatile long lastNumber;
+    private volatile long maxBytes;
+    /** No file of the trash was created later. */
+    private volatile long maxCreatedMillis = Long.MIN_VALUE;
+
+    Trash(
+            Disk disk,
+            Journal journal,
+            KeptFiles kept,
+            DigestStore digests,
+            StoreHost host,
+            NodeLog log,
+            TrashLimits limits) {
+        this.disk = disk;
+        this.journal = journal;
+        this.kept = kept;
+        this.digests = digests;
+        this.host = host;
+        this.log = log;
+        this.limits = limits;
+        this.changing = host.scheduler().newLock();
+    }
+
+    /** A published file, which directories up to {@code lastNumber} need not keep. A later one may have it for a later delete. */
+    private record Restored(FileEntry entry, long lastNumber) {}
+
+    /** A file of the trash. */
+    record Place(long number, String name) {
+        String onDisk() {
+            return TrashBatch.place(number, name);
+        }
+    }
+
+    /** Moves a file into the trash. */
+    interface Arrival {
+        /** Renames the file to {@code place}. Returns false if it stays where it is. */
+        boolean move(DeletedFile file, String place);
+    }
+
+    /** Reads the directories of earlier processes. One that cannot be read is logged, and stays until the whole trash is emptied. */
+    void load() throws StorageException {
+        maxBytes = limits.maxBytes(disk.space().totalBytes());
+        for (long number : TrashBatch.numbers(disk)) {
+            lastNumber = number;
+            try {
+                update(number, TrashBatch.read(disk, number));
+            } catch (StorageException e) {
+                log.warn(
+                        LOG,
+                        "cannot restore the files in {}, which stay until the whole trash is emptied. {}",
+                        TrashBatch.directory(number),
+                        e.getMessage());
+            }
+        }
+    }
+
+    // Reading.
+
+    private Stream<DeletedFile> waiting() {
+        // The files of another history stay until an operator has decided.
+        boolean isOff = maxBytes == 0 && journal.trusts(host.manifest());
+        return journal.removed().entrySet().stream()
+                .filter(file -> !isOff && file.getValue().isLost() && kept.get(file.getKey()) != null)
+                .map(file -> file.getValue().file());
+    }
+
+    /** See {@link LocalFiles#deleted}. */
+    Stream<DeletedFile> list(String prefix) {
+        List<DeletedFile> waiting =
+                waiting().filter(file -> file.entry().path().startsWith(prefix)).toList();
+        return StreamSupport.stream(new TrashListing(disk, log, prefix, waiting, List.copyOf(batches.values())), false);
+    }
+
+    /** See {@link LocalFiles#isInTrash}. */
+    boolean has(FileEntry entry) throws StorageException {
+        Removed waiting = journal.removed().get(Names.of(entry));
+        boolean isThere = waiting != null && waiting.isLost() && kept.get(waiting.name()) != null;
+        for (Place place : places(entry)) {
+            isThere = isThere || disk.mayBeFile(place.onDisk());
+        }
+        return isThere;
+    }
+
+    /** See {@link LocalFiles#trash}. */
+    TrashStatus status() {
+        List<DeletedFile> waiting = waiting().toList();
+        List<TrashBatch> all = List.copyOf(batches.values());
+        return new TrashStatus(
+                waiting.size() + all.stream().mapToLong(batch -> batch.files).sum(),
+                waiting.stream().mapToLong(file -> file.entry().sizeBytes()).sum()
+                        + all.stream().mapToLong(batch -> batch.bytes).sum(),
+                Stream.concat(waiting.stream().map(DeletedFile::at), all.stream().map(batch -> batch.oldest))
+                        .min(Instant::compareTo)
+                        .orElse(null),
+                limits.time(),
+                maxBytes,
+                earlyFiles.get());
+    }
+
+    /** The size of the files that have arrived; see {@link TrashLimits#countedBytes}. */
+    long countedBytes() {
+        return batches.values().stream().mapToLong(batch -> batch.countedBytes).sum();
+    }
+
+    /** Returns true if the file belongs here. One that is larger than the whole trash would only push out all others. */
+    boolean takes(Removed file) {
+        return file.isLost() && !isExpired(file.file().at()) && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
+    }
+
+    private boolean isExpired(Instant lostAt) {
+        return maxBytes == 0 || timeLeft(lostAt).compareTo(Duration.ZERO) <= 0;
+    }
+
+    private Duration timeLeft(Instant lostAt) {
+        return limits.time().minus(Duration.between(lostAt, host.clock().instant()));
+    }
+
+    /** Returns true if waiting files of this size should not wait long. */
+    boolean isFarExceededBy(long waitingBytes) {
+        return maxBytes > 0 && waitingBytes > maxBytes / EXCESS_PART && waitingBytes > maxBytes - countedBytes();
+    }
+
+    /** The time after which {@link #expire} should run again. Empty if the trash is empty. */
+    Optional<Duration> untilExpiry() {
+        return batches.values().stream()
+                .map(batch -> timeLeft(batch.oldest))
+                .min(Duration::compareTo)
+                .map(left -> left.compareTo(EXPIRY_STEP) < 0 ? EXPIRY_STEP : left)
+                // A timer does not follow a clock that is set.
+                .map(left -> left.toHours() > 0 ? Duration.ofHours(1) : left);
+    }
+
+    /** Returns false if {@link #places} has no result for the entry. Takes constant time. */
+    private boolean mayHave(FileEntry entry) {
+        return !batches.isEmpty()
+                && (ContentIndex.covers(entry.sizeBytes()) || entry.createdAt().toEpochMilli() <= maxCreatedMillis);
+    }
+
+    /** The places at which the entry's file may be, the newest first. From memory. */
+    List<Place> places(FileEntry entry) {
+        return mayHave(entry) ? places(entry.path(), entry.sha256(), entry.sizeBytes(), entry.createdAt()) : List.of();
+    }
+
+    private List<Place> places(FilePath path, Sha256 sha256, long sizeBytes, @Nullable Instant createdAt) {
+        String name = Names.of(path, sha256);
+        return batches.descendingMap().values().stream()
+                .filter(batch -> batch.mayHave(path, name, sizeBytes, createdAt))
+                .map(batch -> new Place(batch.number, name))
+                .toList();
+    }
+
+    /** Opens this content of the path, or returns null. A large file must be known to be intact; the caller hashes a small one. */
+    Disk.@Nullable Reader open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+        for (Place place : places(path, sha256, sizeBytes, null)) {
+            Disk.Reader in = disk.mayBeFile(place.onDisk()) ? disk.read(place.onDisk()) : null;
+            if (in == null) {
+                continue;
+            }
+            long[] intact = verified.getOrDefault(place.number(), new long[0]);
+            if (in.stamp().sizeBytes() == sizeBytes
+                    && (!ContentIndex.covers(sizeBytes)
+                            || Arrays.binarySearch(intact, fingerprint(place.name(), in.stamp())) >= 0)) {
+                return in;
+            }
+            in.close();
+        }
+        return null;
+    }
+
+    /** Identifies a file together with its stamp, in less heap than both need. */
+    static long fingerprint(String name, FileStamp stamp) {
+        return ((long) name.hashCode() << Integer.SIZE) ^ (31 * stamp.modifiedNanos() + stamp.inode());
+    }
+
+    // Changes.
+
+    /**
+     * Creates a directory for up to {@link #BATCH_FILES} files, and lets {@code arrival} move them there.
+     *
+     * @param intact the fingerprints of the large files among them that are verified
+     */
+    void add(Collection<DeletedFile> files, LongStream intact, Arrival arrival) throws StorageException {
+        Comparator<DeletedFile> order = TrashListing.BY_PATH.thenComparing(file -> Names.of(file.entry()));
+        changing.lock();
+        try {
+            addSorted(files.stream().sorted(order).toList(), intact, arrival);
+        } finally {
+            changing.unlock();
+        }
+    }
+
+    private void addSorted(List<DeletedFile> sorted, LongStream intact, Arrival arrival) throws StorageException {
+        long number = lastNumber + 1;
+        lastNumber = number;
+        create(number, sorted);
+        // Readers look into kept/ first, so they miss no file that is on its way.
+        verified.put(number, intact.sorted().toArray());
+        update(number, sorted);
+        boolean areAllHere = true;
+        for (DeletedFile file : sorted) {
+            areAllHere &= arrival.move(file, TrashBatch.place(number, Names.of(file.entry())));
+        }
+        if (!areAllHere) {
+            sweep(number, file -> false, file -> {});
+        }
+        if (batches.containsKey(number)) {
+            disk.sync(TrashBatch.directory(number));
+        }
+    }
+
+    private void create(long number, List<DeletedFile> files) throws StorageException {
+        String directory = TrashBatch.directory(number);
+        String list = TrashBatch.place(number, TrashBatch.LIST);
+        try {
+            disk.makeDirectory(Names.TRASH);
+            disk.makeDirectory(directory);
+            TrashList.write(disk, list, files);
+            for (String changed : List.of(directory, Names.TRASH, Names.OWN)) {
+                disk.sync(changed);
+            }
+        } catch (StorageException e) {
+            disk.deleteAfter(e, list);
+            disk.deleteAfter(e, directory);
+            throw e;
+        }
+    }
+
+    /** Deletes the files whose time is over. Also notices a larger disk, and directories that an operator has deleted. */
+    void expire() throws StorageException {
+        maxBytes = limits.maxBytes(disk.space().totalBytes());
+        changing.lock();
+        try {
+            if (!batches.isEmpty()) {
+                batches.keySet().retainAll(Set.copyOf(TrashBatch.numbers(disk)));
+                verified.keySet().retainAll(batches.keySet());
+            }
+            for (TrashBatch batch : batches.values()) {
+                if (isExpired(batch.oldest)) {
+                    sweep(batch.number, file -> isExpired(file.at()), file -> {});
+                }
+            }
+        } finally {
+            changing.unlock();
+        }
+    }
+
+    /** Deletes the oldest files until the trash is within its limit, and has freed {@code missingBytes} for a new file. */
+    void trim(long missingBytes) {
+        long obtainable = batches.values().stream()
+                .mapToLong(batch -> batch.bytes + (long) batch.files * MAX_BLOCK_BYTES)
+                .sum();
+        // A file that does not fit in any case must not empty the trash.
+        boolean helps = missingBytes > 0 && missingBytes <= obtainable;
+        var unused = evict(Math.max(countedBytes() - maxBytes, helps ? missingBytes + maxBytes / SPARE_PART : 0));
+    }
+
+    /** Deletes the oldest files before their time, until they add up to {@code bytes}. Returns their size. */
+    long evict(long bytes) {
+        AtomicLong freed = new AtomicLong();
+        changing.lock();
+        try {
+            for (TrashBatch batch : batches.values()) {
+                if (freed.get() >= bytes) {
+                    break;
+                }
+                sweep(batch.number, file -> freed.get() < bytes, file -> {
+                    freed.addAndGet(TrashLimits.countedBytes(file.entry().sizeBytes()));
+                    leftEarly(file);
+                });
+            }
+        } finally {
+            changing.unlock();
+        }
+        return freed.get();
+    }
+
+    private void leftEarly(DeletedFile file) {
+        earlyFiles.incrementAndGet();
+        log.failure(
+                LOG,
+                "files leave the trash before their time, because it is full or the disk is; the latest is {}",
+                file.entry().path());
+    }
+
+    /** Called when the collector has deleted a file in place of bringing it here. */
+    void deleted(Removed file) {
+        if (file.isLost() && !isExpired(file.file().at())) {
+            leftEarly(file.file());
+        }
+        dropDigests(file.entry());
+    }
+
+    private void dropDigests(FileEntry entry) {
+        try {
+            if (ContentIndex.covers(entry.sizeBytes())
+                    && journal.withContent(entry.sha256()).findAny().isEmpty()
+                    && kept.withContent(entry.sha256()).findAny().isEmpty()) {
+                digests.drop(entry.sha256(), entry.sizeBytes());
+            }
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot delete the digests of {}; the next start does", entry.version(), e);
+        }
+    }
+
+    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. */
+    Emptied empty(String prefix, Predicate<FilePath> isMeant) throws StorageException {
+        LongSummaryStatistics sizes = new LongSummaryStatistics();
+        changing.lock();
+        try {
+            boolean isComplete = true;
+            for (TrashBatch batch : batches.values()) {
+                if (batch.mayHave(prefix)) {
+                    isComplete &= sweep(
+                            batch.number,
+                            file -> isMeant.test(file.entry().path()),
+                            file -> sizes.accept(file.entry().sizeBytes()));
+                }
+            }
+            if (prefix.isEmpty()) {
+                wipe();
+            } else if (!isComplete || TrashBatch.numbers(disk).size() > batches.size()) {
+                throw new StorageException("A part of " + Names.TRASH + " cannot be read or deleted, and may still have "
+                        + prefix + ": see the node's log, or empty the whole trash");
+            }
+            return new Emptied(sizes.getCount(), sizes.getSum(), 0);
+        } finally {
+            changing.unlock();
+        }
+    }
+
+    /** Takes files that were restored out of the trash, in the background. */
+    void published(List<FileEntry> entries) {
+        entries.stream().filter(this::mayHave).forEach(entry -> restored.add(new Restored(entry, lastNumber)));
+        if (!restored.isEmpty() && isDropDue.compareAndSet(false, true)) {
+            host.scheduler().executeSoon(this::dropRestored);
+        }
+    }
+
+    private void dropRestored() {
+        changing.lock();
+        try {
+            isDropDue.set(false);
+            Map<Long, Set<String>> names = new TreeMap<>();
+            for (int left = restored.size(); left > 0; left--) {
+                Restored file = restored.remove();
+                for (Place place : places(file.entry())) {
+                    // Without hard links, a restore has renamed the file, and only the summary is outdated.
+                    if (place.number() <= file.lastNumber()
+                            && (outdated.remove(place.number()) || disk.mayBeFile(place.onDisk()))) {
+                        names.computeIfAbsent(place.number(), number -> new HashSet<>())
+                                .add(place.name());
+                    }
+                }
+            }
+            names.forEach((number, some) -> sweep(number, file -> some.contains(Names.of(file.entry())), file -> {}));
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot take restored files out of the trash; they stay for their time", e);
+        } finally {
+            changing.unlock();
+        }
+    }
+
+    /** Called after a restore has renamed a file. */
+    void renamed(Place place) {
+        outdated.add(place.number());
+    }
+
+    /** Deletes a damaged file. */
+    void drop(Place place) {
+        changing.lock();
+        try {
+            if (batches.containsKey(place.number())) {
+                sweep(place.number(), file -> Names.of(file.entry()).equals(place.name()), file -> {});
+            }
+        } finally {
+            changing.unlock();
+        }
+    }
+
+    /**
+     * Offers each file of a directory to {@code goes}, the oldest first, and deletes it if that returns true. Requires the lock.
+     *
+     * @param gone is called after each deletion
+     * @return false if the disk has failed, which is logged
+     */
+    private boolean sweep(long number, Predicate<DeletedFile> goes, Consumer<DeletedFile> gone) {
+        boolean isComplete = true;
+        try {
+            List<DeletedFile> files = new ArrayList<>(TrashBatch.read(disk, number));
+            files.sort(Comparator.comparing(DeletedFile::at));
+            List<DeletedFile> staying = new ArrayList<>();
+            for (DeletedFile file : files) {
+                if (!goes.test(file)) {
+                    staying.add(file);
+                } else if (delete(TrashBatch.place(number, Names.of(file.entry())))) {
+                    gone.accept(file);
+                    dropDigests(file.entry());
+                } else {
+                    staying.add(file);
+                    isComplete = false;
+                }
+            }
+            if (staying.size() < files.size()) {
+                disk.sync(TrashBatch.directory(number));
+            }
+            staying.sort(TrashListing.BY_PATH);
+            update(number, staying);
+            return isComplete;
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot delete files in {}; will retry", TrashBatch.directory(number), e);
+            return false;
+        }
+    }
+
+    private boolean delete(String place) {
+        try {
+            disk.delete(place);
+            return true;
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot delete {}; will retry", place, e);
+            return false;
+        }
+    }
+
+    /** Deletes all directories, also those that cannot be read. */
+    private void wipe() throws StorageException {
+        for (long number : TrashBatch.numbers(disk)) {
+            for (String name : disk.list(TrashBatch.directory(number))) {
+                if (Names.isOwn(Names.KEPT, name)) {
+                    disk.delete(TrashBatch.place(number, name));
+                }
+            }
+            update(number, List.of());
+        }
+    }
+
+    /** {@code present} is in path order. */
+    private void update(long number, List<DeletedFile> present) throws StorageException {
+        if (!present.isEmpty()) {
+            TrashBatch batch = new TrashBatch(number, present);
+            maxCreatedMillis = Math.max(maxCreatedMillis, batch.maxCreatedMillis);
+            batches.put(number, batch);
+            return;
+        }
+        batches.remove(number);
+        verified.remove(number);
+        disk.delete(TrashBatch.place(number, TrashBatch.LIST));
+        if (!disk.delete(TrashBatch.directory(number)) && !disk.isFree(TrashBatch.directory(number))) {
+            throw new StorageException(TrashBatch.directory(number) + " has files that its list does not name");
+        }
+        disk.sync(Names.TRASH);
+    }
+}

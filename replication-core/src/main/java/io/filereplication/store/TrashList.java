@@ -1,0 +1,100 @@
+package io.filereplication.store;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Reads the list of one directory of the {@link Trash}, a few entries at a time. A list is written once and never changed.
+ *
+ * <p><b>Format:</b> magic (8 bytes), version (4), then records as in the {@link Journal}, with only {@code deleted} files, in path order.
+ *
+ * <p>Not thread-safe. No file stays open between calls, so any number of lists can be merged.
+ */
+final class TrashList {
+    private static final long MAGIC = 0x4652545241534831L;
+    private static final int VERSION = 1;
+    private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
+    private static final int FILES_PER_RECORD = 32;
+
+    private final Disk disk;
+    private final String name;
+    private final JournalRecord.Origins origins = new JournalRecord.Origins();
+    private long position;
+
+    TrashList(Disk disk, String name) {
+        this.disk = disk;
+        this.name = name;
+    }
+
+    /** Writes a list of {@code files}, which are in path order, and makes its bytes durable. */
+    static void write(Disk disk, String name, List<DeletedFile> files) throws StorageException {
+        try (Disk.Writer out = disk.write(name)) {
+            out.write(ByteBuffer.allocate(HEADER_BYTES).putLong(MAGIC).putInt(VERSION).flip(), 0);
+            for (int from = 0; from < files.size(); from += FILES_PER_RECORD) {
+                List<DeletedFile> some = files.subList(from, Math.min(files.size(), from + FILES_PER_RECORD));
+                JournalRecord record =
+                        new JournalRecord(JournalRecord.Part.CHANGE, 0, 0, List.of(), List.of(), some, Map.of());
+                out.write(Journal.frame(record), out.length());
+            }
+            var unused = out.sync();
+        }
+    }
+
+    /** Returns the next entries. The result is empty at the end, and if the list is gone. */
+    List<DeletedFile> next() throws StorageException {
+        try (Disk.Reader in = disk.read(name)) {
+            return in == null ? List.of() : next(in);
+        }
+    }
+
+    /** Returns all remaining entries. */
+    List<DeletedFile> rest() throws StorageException {
+        List<DeletedFile> all = new ArrayList<>();
+        try (Disk.Reader in = disk.read(name)) {
+            boolean hasMore = in != null;
+            while (in != null && hasMore) {
+                hasMore = all.addAll(next(in));
+            }
+        }
+        return all;
+    }
+
+    private List<DeletedFile> next(Disk.Reader in) throws StorageException {
+        if (position == 0) {
+            ByteBuffer header = take(in, HEADER_BYTES);
+            if (header.getLong() != MAGIC || header.getInt() != VERSION) {
+                throw unreadable();
+            }
+        }
+        if (position == in.stamp().sizeBytes()) {
+            return List.of();
+        }
+        ByteBuffer frame = take(in, Journal.FRAME_BYTES);
+        ByteBuffer payload = take(in, frame.getInt());
+        if (!payload.hasRemaining() || Journal.crc(payload.duplicate()) != frame.getInt()) {
+            throw unreadable();
+        }
+        return JournalRecord.parse(payload, origins).deleted();
+    }
+
+    private ByteBuffer take(Disk.Reader in, int count) throws StorageException {
+        if (count < 0 || count > in.stamp().sizeBytes() - position) {
+            throw unreadable();
+        }
+        ByteBuffer bytes = ByteBuffer.allocate(count);
+        if (!Journal.fill(in, bytes, position)) {
+            throw unreadable();
+        }
+        position += count;
+        return bytes.flip();
+    }
+
+    private StorageException unreadable() {
+        return new StorageException(name + " is damaged, or comes from a newer build");
+    }
+}

@@ -1,0 +1,468 @@
+package io.filereplication.store;
+
+import static io.filereplication.store.StoreFixture.bytes;
+import static io.filereplication.store.StoreFixture.served;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.StorageException;
+import io.filereplication.disk.CountingDisk;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.LocalFiles.Emptied;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.OptionalLong;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The files that the trash takes, and when they leave it. */
+final class TrashTest {
+    private static final byte[] SMALL = bytes(100, 1);
+    private static final int MIB = 1 << 20;
+
+    private final StoreFixture fixture = new StoreFixture();
+    private MemoryDisk disk = new MemoryDisk();
+    private Store store;
+    private long index;
+
+    @BeforeEach
+    void start() throws StorageException {
+        fixture.manifest.round(Math.max(2, fixture.manifest.round()));
+        store = fixture.start(disk);
+    }
+
+    private void startWith(Duration time, long bytes) throws StorageException {
+        fixture.limits = new TrashLimits(time, OptionalLong.of(bytes));
+        restart();
+    }
+
+    private void restart() throws StorageException {
+        disk = disk.kill();
+        fixture.scheduler.later.clear();
+        start();
+    }
+
+    private FileEntry entry(String path, byte[] content, Instant createdAt) {
+        Lsn lsn = new Lsn(++index, 0);
+        return new FileEntry(
+                FilePath.of(path),
+                StoreFixture.digests(content).whole(),
+                content.length,
+                StoreFixture.OTHER,
+                createdAt,
+                Attributes.NONE,
+                lsn,
+                lsn);
+    }
+
+    private FileEntry put(String path, byte[] content) throws StorageException {
+        fixture.now = fixture.now.plusSeconds(1);
+        FileEntry entry = entry(path, content, fixture.now);
+        change(List.of(entry), content);
+        return entry;
+    }
+
+    /** One switch. All new files have this content. */
+    private void change(List<FileEntry> puts, byte[] content, FileEntry... deletes) throws StorageException {
+        List<FilePath> removed = new ArrayList<>();
+        for (FileEntry entry : deletes) {
+            fixture.manifest.delete(entry.path(), index);
+            removed.add(entry.path());
+        }
+        for (FileEntry entry : puts) {
+            fixture.manifest.register(entry);
+            store.keep(List.of(StoreFixture.receive(store, entry, content)));
+        }
+        assertThat(store.change(puts, removed, () -> true).files())
+                .allMatch(file -> file.result() == LocalFiles.Result.PUBLISHED);
+    }
+
+    private FileEntry lose(String path, byte[] content) throws StorageException {
+        FileEntry entry = put(path, content);
+        change(List.of(), content, entry);
+        return entry;
+    }
+
+    /** Runs the collection that the store has planned. */
+    private void settle() {
+        fixture.scheduler.runLater();
+    }
+
+    private List<String> listed() {
+        return store.deleted("").map(file -> file.entry().path().value()).toList();
+    }
+
+    private List<String> onDisk() {
+        return disk.ownNames("trash").stream()
+                .filter(name -> name.contains("-"))
+                .toList();
+    }
+
+    @Test
+    void aLostFileWaitsForItsRoundAndIsListedMeanwhile() throws Exception {
+        FileEntry file = lose("a", SMALL);
+        DeletedFile deleted = new DeletedFile(file, fixture.now);
+        store.collect();
+        assertThat(disk.list(Names.KEPT)).hasSize(1);
+        assertThat(store.deleted("")).containsExactly(deleted);
+        LocalFiles.TrashStatus waiting = store.trash();
+
+        settle();
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        restart();
+        assertThat(store.deleted("")).containsExactly(deleted);
+        assertThat(store.isInTrash(file)).isTrue();
+        assertThat(store.trash())
+                .isEqualTo(waiting)
+                .extracting("files", "bytes", "oldest")
+                .containsExactly(1L, 100L, fixture.now);
+    }
+
+    @Test
+    void hiddenFilesAndTheOldPathsOfMovesNeitherEnterNorPushOut() throws Exception {
+        startWith(Duration.ofDays(1), 4 << 10);
+        lose("lost", SMALL);
+        settle();
+        lose(FilePath.HIDDEN_PREFIX + "part", SMALL);
+        FileEntry old = put("old", SMALL);
+        change(List.of(entry("new", SMALL, old.createdAt())), SMALL, old);
+        assertThat(listed()).containsExactly("lost");
+        assertThat(fixture.scheduler.lastDelay).isEqualTo(Duration.ofSeconds(10));
+
+        restart();
+        assertThat(listed()).containsExactly("lost");
+        store.collect();
+        settle();
+        assertThat(listed()).containsExactly("lost");
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        assertThat(store.trash().earlyFiles()).isZero();
+    }
+
+    /** A job replaces a directory, and both have an empty {@code _SUCCESS}. */
+    @Test
+    void aNewFileOfEqualContentIsNoMove() throws Exception {
+        FileEntry old = put("old/_SUCCESS", new byte[0]);
+        change(List.of(entry("new/_SUCCESS", new byte[0], fixture.now.plusSeconds(1))), new byte[0], old);
+        assertThat(listed()).containsExactly("old/_SUCCESS");
+    }
+
+    @Test
+    void equalFilesStayIfOnlySomeOfThemWereMoved() throws Exception {
+        FileEntry one = entry("one", SMALL, fixture.now);
+        FileEntry two = entry("two", SMALL, fixture.now);
+        change(List.of(one, two), SMALL);
+        change(List.of(entry("moved", SMALL, fixture.now)), SMALL, one, two);
+        assertThat(listed()).containsExactly("one", "two");
+    }
+
+    @Test
+    void listsAreMergedByPathAndTimeWithEachContentOnce() throws Exception {
+        List<String> paths = new ArrayList<>();
+        for (int batch = 0; batch < 3; batch++) {
+            for (int i = batch; i < 150; i += 3) {
+                paths.add(lose("d" + i % 2 + "/" + i, SMALL).path().value());
+            }
+            lose("same", SMALL);
+            lose("same", bytes("version " + batch));
+            if (batch < 2) {
+                settle();
+            }
+        }
+        assertThat(store.deleted("d1/").map(file -> file.entry().path().value()))
+                .containsExactlyElementsOf(paths.stream()
+                        .filter(path -> path.startsWith("d1/"))
+                        .sorted()
+                        .toList());
+        assertThat(store.deleted("same").map(file -> file.entry().sha256()))
+                .containsExactlyElementsOf(
+                        List.of(bytes("version 0"), bytes("version 1"), SMALL, bytes("version 2")).stream()
+                                .map(content -> StoreFixture.digests(content).whole())
+                                .toList());
+        assertThat(store.deleted("d2")).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aRestoredFileLeavesOnlyWhenItIsPublished(boolean lacksLinks) throws Exception {
+        if (lacksLinks) {
+            disk.refuseLinks();
+        }
+        FileEntry file = lose("a", SMALL);
+        lose("b", SMALL);
+        settle();
+        DeletedFile deleted = store.deleted("a").findFirst().orElseThrow();
+        store.keepDeleted(deleted).close();
+        store.collect();
+        settle();
+        assertThat(listed()).as("after a change that failed").containsExactly("a", "b");
+
+        try (PendingFile pending = store.keepDeleted(deleted)) {
+            pending.sync();
+            FileEntry again = entry("a", SMALL, file.createdAt());
+            change(List.of(again), new byte[0]);
+            assertThat(served(store, again)).isEqualTo(SMALL);
+        }
+        assertThat(listed()).containsExactly("b");
+        assertThat(store.trash().files()).isEqualTo(1);
+        assertThat(onDisk()).hasSize(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {100, 2 * MIB})
+    void aMemberTakesARestoredFileFromItsOwnTrash(int size) throws Exception {
+        byte[] content = bytes(size, 1);
+        FileEntry file = lose("a", content);
+        settle();
+        restart();
+        try (PartialFile partial = store.receive(entry("a", content, file.createdAt()))) {
+            assertThat(partial.digests()).isEqualTo(StoreFixture.digests(content));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {100, 2 * MIB})
+    void aReplacedFileCanBeReadUntilAnotherProgramChangesIt(int size) throws Exception {
+        byte[] content = bytes(size, 1);
+        FileEntry file = put("a", content);
+        put("a", bytes("next"));
+        settle();
+        assertThat(served(store, file)).isEqualTo(content);
+
+        try (Disk.Writer out = disk.write(Names.TRASH + "/" + onDisk().get(0))) {
+            out.write(ByteBuffer.allocate(10), 0);
+        }
+        assertThat(store.open(file.path(), file.sha256(), size)).isInstanceOf(Opening.NotHere.class);
+    }
+
+    @Test
+    void aDamagedFileIsNotRestoredAndLeaves() throws Exception {
+        lose("a", SMALL);
+        settle();
+        disk.rot(Names.TRASH + "/" + onDisk().get(0), 5);
+        DeletedFile deleted = store.deleted("").findFirst().orElseThrow();
+        assertThatThrownBy(() -> store.keepDeleted(deleted)).hasMessageContaining("no longer kept");
+        assertThat(listed()).isEmpty();
+        assertThat(store.trash().files()).isZero();
+    }
+
+    @Test
+    void eachFileLeavesAfterItsOwnTime() throws Exception {
+        startWith(Duration.ofMinutes(30), 10 * MIB);
+        lose("first", bytes(2 * MIB, 1));
+        fixture.now = fixture.now.plus(Duration.ofMinutes(20));
+        lose("second", SMALL);
+        settle();
+        assertThat(fixture.scheduler.lastDelay).isBetween(Duration.ofMinutes(9), Duration.ofMinutes(10));
+
+        fixture.now = fixture.now.plus(Duration.ofMinutes(10));
+        settle();
+        assertThat(listed()).containsExactly("second");
+        assertThat(disk.list(Names.DIGESTS)).isEmpty();
+        fixture.now = fixture.now.plus(Duration.ofMinutes(20));
+        settle();
+        assertThat(disk.list(Names.TRASH)).isEmpty();
+        assertThat(store.trash().earlyFiles()).isZero();
+        assertThat(fixture.scheduler.later).isEmpty();
+    }
+
+    @Test
+    void aTrashThatIsTurnedOffTakesNothingAndIsEmptied() throws Exception {
+        lose("before", SMALL);
+        settle();
+        startWith(Duration.ZERO, MIB);
+        store.collect();
+        lose("after", SMALL);
+        assertThat(listed()).isEmpty();
+        settle();
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        assertThat(disk.list(Names.TRASH)).isEmpty();
+        assertThat(store.trash().earlyFiles()).isZero();
+    }
+
+    @Test
+    void theOldestLeaveAFullTrashAndAreCounted() throws Exception {
+        startWith(Duration.ofDays(1), 3 * (4 << 10));
+        for (String path : List.of("e", "d", "c", "b", "a")) {
+            lose(path, SMALL);
+        }
+        assertThat(fixture.scheduler.lastDelay).isEqualTo(Duration.ofSeconds(1));
+        settle();
+        assertThat(listed()).containsExactly("a", "b", "c");
+        assertThat(store.trash().earlyFiles()).isEqualTo(2);
+    }
+
+    @Test
+    void aFileAboveTheLimitPushesNoOtherOut() throws Exception {
+        disk = new MemoryDisk(10 * MIB);
+        start();
+        lose("small", SMALL);
+        lose("huge", bytes(MIB + 1, 1));
+        settle();
+        assertThat(listed()).containsExactly("small");
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        assertThat(store.trash().earlyFiles()).isEqualTo(1);
+    }
+
+    /** The second delete is so recent that its round is not over. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aNewFileGetsTheSpaceOfTheOldestFiles(boolean isSizeKnown) throws Exception {
+        disk = new MemoryDisk(30 * MIB);
+        startWith(Duration.ofDays(1), 30 * MIB);
+        lose("first", bytes(6 * MIB, 1));
+        settle();
+        lose("second", bytes(12 * MIB, 2));
+        lose("third", SMALL);
+        try (PutFile put = store.beginPut(FilePath.of("new"), isSizeKnown ? 17 * MIB : 0)) {
+            put.write(ByteBuffer.allocate(17 * MIB));
+        }
+        assertThat(listed()).containsExactly("third");
+        assertThat(store.trash().earlyFiles()).isEqualTo(2);
+    }
+
+    /** On a full disk, people delete files in a hurry. A file that does not fit in any case must not take their way back. */
+    @Test
+    void aFileThatCannotFitTakesNoSpace() throws Exception {
+        disk = new MemoryDisk(8 * MIB);
+        start();
+        lose("a", SMALL);
+        settle();
+        assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
+        assertThat(listed()).containsExactly("a");
+    }
+
+    @Test
+    void withoutSpaceForAListTheOldestFileMakesRoom() throws Exception {
+        lose("first", bytes(10_000, 1));
+        lose("second", SMALL);
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains("/list"));
+        settle();
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> false);
+        settle();
+        assertThat(listed()).containsExactly("second");
+        assertThat(onDisk()).hasSize(1);
+    }
+
+    @Test
+    void emptyingADirectorySparesItsNeighboursAndWaitsForTheRound() throws Exception {
+        for (String path : List.of("shop/old", "shop-archive/a", "shop.txt")) {
+            lose(path, SMALL);
+        }
+        settle();
+        lose("shop/recent", SMALL);
+        lose("other", SMALL);
+
+        assertThat(store.emptyTrash("shop", Duration.ZERO)).isEqualTo(new Emptied(1, 100, 1));
+        assertThat(listed()).containsExactly("other", "shop-archive/a", "shop.txt");
+        assertThat(disk.list(Names.KEPT)).as("a put may rely on the file").hasSize(2);
+        settle();
+        assertThat(store.emptyTrash("shop", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
+        assertThat(store.emptyTrash("shop.txt", Duration.ZERO)).isEqualTo(new Emptied(1, 100, 0));
+        disk = disk.losePower();
+        start();
+        assertThat(listed()).containsExactly("other", "shop-archive/a");
+        assertThat(onDisk()).hasSize(2);
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+    }
+
+    @Test
+    void aDamagedListStopsNoStartAndItsFilesGoWithTheWholeTrash() throws Exception {
+        lose("a", SMALL);
+        settle();
+        lose("b", SMALL);
+        settle();
+        disk.rot(Names.TRASH + "/1/list", 40);
+        restart();
+        store.collect();
+        assertThat(listed()).containsExactly("b");
+        assertThat(onDisk()).hasSize(2);
+
+        assertThatThrownBy(() -> store.emptyTrash("a", Duration.ZERO)).hasMessageContaining("empty the whole trash");
+        assertThat(store.emptyTrash("", Duration.ZERO).files()).isEqualTo(1);
+        assertThat(disk.list(Names.TRASH)).isEmpty();
+    }
+
+    @Test
+    void aFileThatTheDiskRefusesToMoveStaysRestorable() throws Exception {
+        FileEntry stuck = lose("a", SMALL);
+        lose("b", SMALL);
+        disk.failWhen(StorageException.Kind.FAILED, step -> step.startsWith("rename") && step.contains(Names.of(stuck)));
+        settle();
+        assertThat(listed()).containsExactly("a", "b");
+        assertThat(store.trash().files()).isEqualTo(2);
+        assertThat(onDisk()).hasSize(1);
+    }
+
+    @ParameterizedTest
+    @EnumSource(MemoryDisk.Loss.class)
+    void noCrashOnTheWayToTheTrashLosesAFile(MemoryDisk.Loss loss) throws Exception {
+        lose("a", SMALL);
+        lose("b", SMALL);
+        List<MemoryDisk> crashes = new ArrayList<>();
+        disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk changed) {
+                crashes.add(changed.now());
+            }
+
+            @Override
+            public void syncs(MemoryDisk synced) {
+                crashes.addAll(synced.powerLosses(loss));
+            }
+        });
+        settle();
+        assertThat(crashes).hasSizeGreaterThan(10);
+        for (MemoryDisk crashed : crashes) {
+            disk = crashed;
+            fixture.scheduler.later.clear();
+            start();
+            store.collect();
+            settle();
+            assertThat(listed()).containsExactly("a", "b");
+            assertThat(disk.list(Names.KEPT)).isEmpty();
+            assertThat(disk.published()).isEmpty();
+            for (DeletedFile file : store.deleted("").toList()) {
+                store.keepDeleted(file).close();
+            }
+        }
+    }
+
+    @Test
+    void aNewFileCostsTheSameCallsWithAFullTrash() throws Exception {
+        store.close();
+        CountingDisk counted = new CountingDisk(new MemoryDisk());
+        store = fixture.start(counted);
+        put("first", SMALL);
+        long withoutTrash = callsOfPuts(counted, "m");
+        for (int i = 0; i < 20; i++) {
+            lose("a" + i, bytes(MIB + 1, i));
+            lose("z" + i, SMALL);
+            settle();
+        }
+        assertThat(callsOfPuts(counted, "n")).isEqualTo(withoutTrash);
+    }
+
+    private long callsOfPuts(CountingDisk counted, String name) throws StorageException {
+        List<String> calls = List.of("stat", "list", "read", "link");
+        long before = calls.stream().mapToLong(counted::count).sum();
+        for (int size : new int[] {100, MIB + 1}) {
+            put(name + size, bytes(size, name.hashCode()));
+        }
+        return calls.stream().mapToLong(counted::count).sum() - before;
+    }
+}
