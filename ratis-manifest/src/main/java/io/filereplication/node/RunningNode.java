@@ -143,6 +143,7 @@ public final class RunningNode implements AutoCloseable {
             ObjIntConsumer<String> counter = node.group().metrics()::countS3Request;
             S3Endpoint endpoint = parts.add(
                     s3.newBuilder(node.files()).setReplyListener(counter).start());
+            node.group().addProblemSource(endpoint::problem);
             LOG.info(
                     "{}: serves S3 at {}://{}:{}",
                     node,

@@ -17,7 +17,9 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -35,6 +37,7 @@ final class GroupStatus {
     private final Members members;
     private final Members voters;
     private final GroupMetrics metrics;
+    private final List<Supplier<Optional<String>>> problemSources = new CopyOnWriteArrayList<>();
 
     /** The state of the snapshot transfers of a server. Its methods must not block. */
     interface Snapshots {
@@ -69,7 +72,8 @@ final class GroupStatus {
                 puller,
                 !context.settings().filter().equals(ReplicationFilter.ALL),
                 store,
-                () -> Stream.concat(snapshots.problems(group).stream(), raft.report().problems().stream())
+                () -> Stream.of(snapshots.problems(group), raft.report().problems(), addedProblems())
+                        .flatMap(List::stream)
                         .toList(),
                 context.scheduler());
         Supplier<Reading> reading = () -> new Reading(
@@ -142,6 +146,14 @@ final class GroupStatus {
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
                 puller.problem().isPresent());
+    }
+
+    void addProblemSource(Supplier<Optional<String>> source) {
+        problemSources.add(source);
+    }
+
+    private List<String> addedProblems() {
+        return problemSources.stream().flatMap(source -> source.get().stream()).toList();
     }
 
     private static Reading.Snapshots snapshotsOf(@Nullable ManifestStateMachine machine) {

@@ -27,12 +27,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -201,6 +203,14 @@ public final class ReplicatedGroup {
     @Deprecated
     public GroupMetrics metrics() {
         return parts.status().metrics();
+    }
+
+    /**
+     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status; for example {@code S3Endpoint::problem}.
+     * Any thread calls the source, which must not block or throw.
+     */
+    public void addProblemSource(Supplier<Optional<String>> source) {
+        parts.status().addProblemSource(Objects.requireNonNull(source, "source"));
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */

@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.filereplication.s3.S3Exception.Code;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** One profile of the file of keys. Thread-safe. */
@@ -37,6 +38,15 @@ final class AccessKey {
             derived = last;
         }
         return last.getValue();
+    }
+
+    /** Returns this key as it is in {@code keys} now. Throws if it was removed, or has another secret. */
+    AccessKey renewed(Function<String, @Nullable AccessKey> keys) throws S3Exception {
+        AccessKey now = keys.apply(id);
+        if (now == null || !now.secret.equals(secret)) {
+            throw Code.INVALID_ACCESS_KEY_ID.because("The key " + id + " was revoked during the request: use another");
+        }
+        return now;
     }
 
     boolean mayRead(String bucket) {

@@ -86,9 +86,8 @@ final class Buckets {
         if (files.get(FilePath.of(bucket)) != null) {
             throw Code.BUCKET_ALREADY_EXISTS.because("A file has the name " + quote(bucket) + ": choose another name");
         }
-        try (FileChange change = files.change();
-                FileChange.NewFile marker = change.create(new ObjectName(bucket, "").path(), 0)) {
-            marker.finish(Attributes.NONE);
+        try (FileChange change = files.change()) {
+            Namespace.putEmpty(change, new ObjectName(bucket, "").path(), Attributes.NONE);
             return change.commitAsync().thenApply(done -> Reply.empty(200).with("location", "/" + bucket));
         }
     }
@@ -121,13 +120,14 @@ final class Buckets {
         List<Namespace.Item> found = limit == 0
                 ? List.of()
                 : namespace.list(root + prefix, delimiter, after.isEmpty() ? "" : root + after, limit + 1);
-        List<Namespace.Item> items = found.subList(0, Math.min(limit, found.size()));
+        List<Namespace.Item> items = found.subList(0, pageSize(found, limit));
+        boolean isTruncated = found.size() > items.size();
 
         Xml xml = new Xml(isVersions ? "ListVersionsResult" : "ListBucketResult")
                 .add("Name", request.bucket())
                 .add("Prefix", encode.apply(prefix))
                 .add("MaxKeys", limit)
-                .add("IsTruncated", found.size() > limit);
+                .add("IsTruncated", isTruncated);
         addOptions(xml, request, encode);
         if (isV2) {
             xml.add("KeyCount", items.size());
@@ -142,8 +142,8 @@ final class Buckets {
         } else {
             xml.add("Marker", encode.apply(marker));
         }
-        if (found.size() > limit) {
-            String last = items.get(limit - 1).name().substring(root.length());
+        if (isTruncated) {
+            String last = items.get(items.size() - 1).name().substring(root.length());
             if (isV2) {
                 xml.add("NextContinuationToken", toToken(last));
             } else if (isVersions) {
@@ -166,6 +166,14 @@ final class Buckets {
             }
         }
         return Reply.of(xml);
+    }
+
+    private static int pageSize(List<Namespace.Item> found, int limit) {
+        int count = 0;
+        for (int chars = 0; count < Math.min(limit, found.size()) && chars < Namespace.MAX_PAGE_CHARS; count++) {
+            chars += found.get(count).name().length();
+        }
+        return count;
     }
 
     private static void addObject(Xml xml, String key, FileEntry entry, boolean isVersion, boolean hasOwner) {

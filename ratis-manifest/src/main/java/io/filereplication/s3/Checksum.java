@@ -32,6 +32,20 @@ enum Checksum {
         this.bytes = bytes;
     }
 
+    /** Returns the algorithm that a client names. */
+    static Checksum named(String name) throws S3Exception {
+        return OF_AMAZON.stream()
+                .filter(each -> each.name().equalsIgnoreCase(name))
+                .findFirst()
+                .orElseThrow(() -> Code.NOT_IMPLEMENTED.because(
+                        "The checksum " + quote(name) + " is not supported: use one of " + OF_AMAZON));
+    }
+
+    S3Exception notSent() {
+        return Code.INVALID_REQUEST.because("The checksum " + name() + " is announced, but missing: send " + header()
+                + " as a header or a trailer");
+    }
+
     String header() {
         return this == MD5 ? "content-md5" : "x-amz-checksum-" + lowerCase;
     }

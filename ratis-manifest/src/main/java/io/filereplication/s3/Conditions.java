@@ -7,7 +7,10 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.Arrays;
+import java.util.Date;
 import java.util.Locale;
+import java.util.Optional;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.DateFormatter;
 import org.jspecify.annotations.Nullable;
 
 /** The {@code If-} headers of a request, evaluated in the order of RFC 9110. */
@@ -27,7 +30,11 @@ final class Conditions {
         try {
             return text == null ? null : DateTimeFormatter.RFC_1123_DATE_TIME.parse(text, Instant::from);
         } catch (DateTimeException e) {
-            return null;
+            // Netty also reads the two obsolete forms, but ignores a time zone.
+            return Optional.ofNullable(text)
+                    .map(DateFormatter::parseHttpDate)
+                    .map(Date::toInstant)
+                    .orElse(null);
         }
     }
 
@@ -70,7 +77,9 @@ final class Conditions {
     /** Returns false if {@code If-Range} names another version, so that the client needs the complete object. */
     static boolean allowRange(Request request, FileEntry entry) {
         String version = request.header("if-range");
-        return version == null || matches(version, entry) || version.equals(formatDate(Metadata.lastModified(entry)));
+        return version == null
+                || matches(version, entry)
+                || Metadata.lastModified(entry).equals(parseDate(version));
     }
 
     static boolean matches(String etags, FileEntry entry) {
@@ -81,7 +90,7 @@ final class Conditions {
     }
 
     private static boolean isAfter(FileEntry entry, Instant time) {
-        return Metadata.lastModified(entry).getEpochSecond() > time.getEpochSecond();
+        return Metadata.lastModified(entry).isAfter(time);
     }
 
     static S3Exception failed(String condition) {

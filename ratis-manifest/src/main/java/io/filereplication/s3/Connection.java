@@ -8,6 +8,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelInboundHandlerAdapter;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.DecoderException;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpContent;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpMessage;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpObject;
@@ -32,6 +33,11 @@ final class Connection extends ChannelInboundHandlerAdapter {
     static final int MAX_HEADERS = 200;
 
     private static final Logger LOG = LoggerFactory.getLogger(Connection.class);
+
+    /** A client must receive this many bytes in each timeout, on average. That is 4 KiB/s by default. */
+    private static final int RECEIVED_BYTES_PER_TIMEOUT = 240 * 1024;
+    /** The socket's buffers hide the progress of a client, who may have to read megabytes before the next write is possible. */
+    private static final int MAX_UNREAD_BYTES = 4 << 20;
 
     /**
      * The limits of connections.
@@ -65,6 +71,12 @@ final class Connection extends ChannelInboundHandlerAdapter {
             }
             return super.splitHeaderName(line, start, length);
         }
+
+        /** Depending on its version and a system property, Netty would remove {@code Content-Length} and continue. */
+        @Override
+        protected void handleTransferEncodingChunkedWithContentLength(HttpMessage message) {
+            throw new DecoderException(Payload.ambiguousEnd("chunked"));
+        }
     }
 
     private final Shared shared;
@@ -75,6 +87,8 @@ final class Connection extends ChannelInboundHandlerAdapter {
 
     private @Nullable Exchange exchange;
     private int waitedTicks;
+    /** The bytes of the reply that the slowest allowed client would not have read yet. */
+    private long unreadBytes;
 
     Connection(Shared shared, Channel channel, Limits limits) {
         Duration tick = limits.tick();
@@ -89,8 +103,7 @@ final class Connection extends ChannelInboundHandlerAdapter {
     @Override
     public void channelRead(ChannelHandlerContext context, Object message) {
         // The connection ends with a rejected request, so a client without a key never fills the backlog.
-        if (message instanceof HttpObject http
-                && (exchange == null || exchange.isAdmitted() || !exchange.isReceived())) {
+        if (message instanceof HttpObject http && (exchange == null || exchange.isSigned() || !exchange.isReceived())) {
             backlog.add(http);
             dispatch();
         } else {
@@ -110,6 +123,12 @@ final class Connection extends ChannelInboundHandlerAdapter {
                     }
 
                     @Override
+                    public void sending(long bytes) {
+                        waitedTicks = 0;
+                        unreadBytes = Math.min(MAX_UNREAD_BYTES, unreadBytes + bytes);
+                    }
+
+                    @Override
                     public void changed() {
                         updateReading();
                     }
@@ -117,6 +136,7 @@ final class Connection extends ChannelInboundHandlerAdapter {
                     @Override
                     public void ended() {
                         exchange = null;
+                        unreadBytes = 0;
                         waitedTicks = 0;
                         dispatch();
                     }
@@ -141,6 +161,8 @@ final class Connection extends ChannelInboundHandlerAdapter {
     private void tick() {
         if (exchange != null && !exchange.waitsForClient()) {
             exchange.keepAlive();
+        } else if (unreadBytes >= RECEIVED_BYTES_PER_TIMEOUT / timeoutTicks) {
+            unreadBytes -= RECEIVED_BYTES_PER_TIMEOUT / timeoutTicks;
         } else if (++waitedTicks > timeoutTicks) {
             if (exchange == null || !exchange.timeOut()) {
                 channel.close();

@@ -4,6 +4,7 @@ import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -25,16 +26,17 @@ import org.slf4j.LoggerFactory;
  * One request and its reply.
  *
  * <ol>
- *   <li>{@link #begin} verifies the signature, and waits until the manifest is current.
+ *   <li>{@link #begin} verifies the signature, and waits until the manifest is current. Only then is it known which
+ *       bucket a host name means.
  *   <li>A worker passes the bytes that have arrived through {@link Payload}, and returns. So no thread waits for a client.
  *   <li>After the last bytes are verified, the worker runs the operation.
  *   <li>{@link ReplySender} sends the result.
  * </ol>
  *
- * <p>Only the connection's event loop calls this class. At most one worker at a time uses the payload and the body.
+ * <p>Only the connection's event loop calls this class, except through its two interfaces. At most one worker at a time uses the payload and the body.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
-final class Exchange {
+final class Exchange implements Operations.Caller, Documents.Holder {
     private static final Logger LOG = LoggerFactory.getLogger(Exchange.class);
     private static final int READ_AHEAD_BYTES = 1 << 20;
     /** A client that sends fewer bytes within the timeout is too slow. */
@@ -46,8 +48,11 @@ final class Exchange {
 
     /** The calls to the connection. */
     interface Events {
-        /** The client has sent or received enough to get a new timeout. */
+        /** The client has sent enough to get a new timeout. */
         void progressed();
+
+        /** The client needs the time to receive {@code bytes} more. */
+        void sending(long bytes);
 
         /** {@link Exchange#wantsBytes} may have changed. */
         void changed();
@@ -66,19 +71,25 @@ final class Exchange {
     private final ReplySender sender;
 
     private Operation operation = Operation.UNKNOWN;
+    private @Nullable Signature signature;
     private @Nullable Admitted admitted;
+    /** Follows the message of each error. */
+    private String advice = "";
+
     private @Nullable Body body;
     private List<ByteBuf> queue = new ArrayList<>();
     private long queuedBytes;
     private long recentBytes;
-    private long documentBytes;
+    private long receivedBytes;
+    private long putBytes;
+    private boolean holdsDocument;
     private @Nullable S3Exception failure;
     private boolean owesContinue;
     /** True while a worker or the group works for this request. */
     private boolean isBusy;
 
-    private boolean isReceived;
-    private boolean isAnswered;
+    private volatile boolean isReceived;
+    private volatile boolean isAnswered;
     private boolean isSent;
     private int workingTicks;
     private volatile boolean isAbandoned;
@@ -88,58 +99,87 @@ final class Exchange {
         this.channel = channel;
         this.head = head;
         this.events = events;
-        this.sender = new ReplySender(shared, channel, head.method().equals(HttpMethod.HEAD), events::progressed);
+        this.sender = new ReplySender(shared, channel, head.method().equals(HttpMethod.HEAD), events::sending);
         this.owesContinue = HttpUtil.is100ContinueExpected(head);
     }
 
     void begin() {
         await(
                 Workers.now(() -> {
-                    admitted = admit();
-                    return shared.operations().awaitCurrent();
+                    Signature verified = verify();
+                    signature = verified;
+                    return shared.operations().awaitCurrent().thenApply(current -> verified);
                 }),
-                current -> {});
+                verified -> {
+                    try {
+                        admitted = admit(verified);
+                    } catch (S3Exception | RuntimeException e) {
+                        failure = logged(e);
+                    }
+                });
     }
 
-    private Admitted admit() throws S3Exception {
-        if (head.decoderResult().cause() instanceof TooLongFrameException) {
+    private Signature verify() throws S3Exception {
+        Throwable malformed = head.decoderResult().cause();
+        if (malformed instanceof TooLongFrameException) {
             throw Code.REQUEST_HEADER_SECTION_TOO_LARGE.because("The head of the request is too large: send at most "
                     + Connection.MAX_LINE_BYTES + " bytes in the URL, and " + Connection.MAX_HEADER_BYTES + " in "
                     + Connection.MAX_HEADERS + " headers");
         }
-        if (head.decoderResult().isFailure()) {
-            throw Code.INVALID_REQUEST.because("The request is malformed: send HTTP/1.1");
+        if (malformed != null) {
+            throw malformed.getCause() instanceof S3Exception known
+                    ? known
+                    : Code.INVALID_REQUEST.because("The request is malformed: send HTTP/1.1");
+        }
+        if (head.headers().getAll("host").size() != 1) {
+            throw Code.INVALID_REQUEST.because("The request has no single Host header: send one");
         }
         Request request = Request.parse(head.method().name(), head.uri(), head.headers());
+        // Only for the metric. A client without a key learns nothing about buckets.
         operation = Operation.of(request);
-        Signature signature =
+        Signature verified =
                 Signature.verify(request, shared.keys()::get, shared.clock().instant());
         shared.connections().admit(channel);
+        return verified;
+    }
+
+    private Admitted admit(Signature verified) throws S3Exception {
+        AccessKey key = verified.key();
+        Request request = shared.hosts().resolve(verified.request(), shared.operations()::hasBucket);
+        advice = shared.hosts()
+                .advice(
+                        request,
+                        name -> key.mayRead(name) && shared.operations().hasBucket(name));
+        operation = Operation.of(request);
         operation.requireSupported(request);
-        signature.key().authorize(operation, request);
-        Payload payload = new Payload(request, operation, signature);
-        long bytes = payload.declaredBytes() < 0 ? payload.maxBytes() : payload.declaredBytes();
+        key.authorize(operation, request);
+        Payload payload = new Payload(request, operation, verified);
         boolean isInMemory =
-                (!operation.storesBody() || (Conditions.areInWrite(request) && bytes <= MAX_REPEATABLE_BYTES))
-                        && reserveDocument(bytes);
-        if (!isInMemory && !operation.storesBody()) {
-            throw tooManyDocuments();
-        }
-        return new Admitted(request, signature.key(), payload, isInMemory);
+                !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes()));
+        return new Admitted(request, key, payload, isInMemory);
     }
 
-    private boolean reserveDocument(long bytes) {
-        if (bytes <= Body.SMALL_DOCUMENT_BYTES) {
-            return true;
+    private boolean reservePut(long bytes) {
+        if (bytes > Body.SMALL_DOCUMENT_BYTES
+                && bytes <= MAX_REPEATABLE_BYTES
+                && shared.puts().tryReserve(bytes)) {
+            putBytes = bytes;
         }
-        boolean isReserved = shared.documents().tryReserve(bytes);
-        documentBytes += isReserved ? bytes : 0;
-        return isReserved;
+        return putBytes > 0 || (bytes >= 0 && bytes <= Body.SMALL_DOCUMENT_BYTES);
     }
 
-    private void releaseDocuments() {
-        shared.documents().release(documentBytes);
-        documentBytes = 0;
+    private boolean tryHold(Documents documents, long bytes, boolean isUrgent) {
+        holdsDocument |= bytes > Body.SMALL_DOCUMENT_BYTES;
+        return bytes <= Body.SMALL_DOCUMENT_BYTES || documents.tryHold(this, bytes, isUrgent);
+    }
+
+    private void releaseMemory() {
+        shared.puts().release(putBytes);
+        putBytes = 0;
+        if (holdsDocument) {
+            shared.requestDocuments().release(this);
+            shared.replyDocuments().release(this);
+        }
     }
 
     private static S3Exception tooManyDocuments() {
@@ -150,15 +190,23 @@ final class Exchange {
     void receive(HttpContent content) {
         int bytes = content.content().readableBytes();
         isReceived = content instanceof LastHttpContent;
-        if (content.decoderResult().isFailure() && failure == null && admitted != null) {
+        if (content.decoderResult().isFailure() && failure == null && signature != null) {
             failure = Code.INCOMPLETE_BODY.because("The body is cut or malformed: send it again");
         }
-        if (isAnswered || admitted == null || bytes == 0) {
+        if (content instanceof LastHttpContent last
+                && failure == null
+                && signature != null
+                && Payload.hasChecksum(last.trailingHeaders())) {
+            failure = Code.INVALID_REQUEST.because(
+                    "A checksum in HTTP's trailer is not verified: send it as a header, or in an aws-chunked body");
+        }
+        if (isAnswered || signature == null || bytes == 0) {
             content.release();
         } else {
             queue.add(content.content());
             queuedBytes += bytes + PIECE_BYTES;
             shared.streams().reserve(bytes + PIECE_BYTES);
+            receivedBytes += bytes;
             recentBytes += bytes;
             if (recentBytes >= PROGRESS_BYTES) {
                 recentBytes = 0;
@@ -202,8 +250,14 @@ final class Exchange {
             return;
         }
         Admitted call = admitted;
+        if (failure == null
+                && call != null
+                && !operation.storesBody()
+                && !tryHold(shared.requestDocuments(), Math.min(receivedBytes, Body.MAX_DOCUMENT_BYTES), false)) {
+            failure = tooManyDocuments();
+        }
         if (failure != null) {
-            answer(Reply.of(failure, sender.requestId()));
+            answer(Reply.of(failure.withAdvice(advice), sender.requestId()));
         } else if (call != null && (owesContinue || isReceived || !queue.isEmpty())) {
             work(call);
         }
@@ -224,14 +278,16 @@ final class Exchange {
         queue = new ArrayList<>();
         queuedBytes = 0;
         CompletableFuture<Optional<Reply>> work = Workers.on(pool(), () -> {
+            requireAllowed();
             Body content = body(call);
             call.payload().accept(pieces.stream().map(ByteBuf::nioBuffer).toList(), content);
             if (!isLast) {
                 return CompletableFuture.completedFuture(Optional.empty());
             }
             call.payload().end(content);
+            requireAllowed();
             return shared.operations()
-                    .run(operation, call.request(), call.key(), content, () -> isAbandoned)
+                    .run(operation, call.request(), call.key(), content, this)
                     .thenApply(Optional::of);
         });
         await(work.whenComplete((reply, thrown) -> release(pieces, bytes)), reply -> reply.ifPresent(this::answer));
@@ -260,8 +316,8 @@ final class Exchange {
         queue = List.of();
         queuedBytes = 0;
         Body unused = body;
+        body = null;
         if (unused != null && failure != null) {
-            body = null;
             Runnable close = unused::close;
             await(
                     Workers.on(shared.workers().writing, () -> CompletableFuture.runAsync(close, Runnable::run))
@@ -274,8 +330,8 @@ final class Exchange {
     }
 
     private void send(Reply result) {
-        releaseDocuments();
-        boolean fits = reserveDocument(result.document().remaining()) || !operation.isRead();
+        releaseMemory();
+        boolean fits = tryHold(shared.replyDocuments(), result.document().remaining(), !operation.isRead());
         Reply reply = fits ? result : Reply.of(tooManyDocuments(), sender.requestId());
         // After an unread or malformed body, the next bytes of the connection are not a request.
         boolean isReusable = isReceived
@@ -286,7 +342,7 @@ final class Exchange {
                 && (failure == null || failure.code() != Code.INCOMPLETE_BODY);
         shared.replies().accept(operation.text, reply.status());
         sender.send(reply, isReusable, isComplete -> {
-            releaseDocuments();
+            releaseMemory();
             isSent = true;
             if (isComplete && isReusable) {
                 events.ended();
@@ -298,8 +354,36 @@ final class Exchange {
         });
     }
 
-    boolean isAdmitted() {
-        return admitted != null;
+    @Override
+    public boolean isAbandoned() {
+        return isAbandoned;
+    }
+
+    @Override
+    public void requireAllowed() throws S3Exception {
+        Admitted call = Objects.requireNonNull(admitted);
+        call.key().renewed(shared.keys()::get).authorize(operation, call.request());
+    }
+
+    @Override
+    public boolean isDisplaceable() {
+        return !isReceived || isAnswered;
+    }
+
+    @Override
+    public void displace() {
+        ReplySender.onLoop(channel, () -> {
+            if (!isAnswered && !isReceived) {
+                failure = failure == null ? tooManyDocuments() : failure;
+                proceed();
+            } else if (isAnswered && !isSent) {
+                channel.close();
+            }
+        });
+    }
+
+    boolean isSigned() {
+        return signature != null;
     }
 
     boolean isReceived() {
@@ -320,7 +404,13 @@ final class Exchange {
 
     /** Called at each tick while this node works. Clients give up on a connection that is silent for long. */
     void keepAlive() {
-        if (operation.mayReplyEarly() && isReceived && !owesContinue && !isAnswered && ++workingTicks > 1) {
+        boolean knowsChunks = head.protocolVersion().equals(HttpVersion.HTTP_1_1);
+        if (operation.mayReplyEarly()
+                && knowsChunks
+                && isReceived
+                && !owesContinue
+                && !isAnswered
+                && ++workingTicks > 1) {
             sender.sendBlank();
         }
     }

@@ -2,17 +2,21 @@ package io.filereplication.s3;
 
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -45,13 +49,19 @@ final class KeysFile {
 
     private static final Pattern ID_FORM = Pattern.compile("[\\w.@-]{1,128}");
 
+    private static final Pattern PROFILE = Pattern.compile("\\[(.*]|[^]]*+]\\s*+[#;].*)");
+    private static final Pattern QUOTED = Pattern.compile("(?:\"([^\"]*+)\"|'([^']*+)')(?:\\s*+[#;].*)?");
+    private static final Pattern COMMENT = Pattern.compile("\\s[#;]");
+    /** Characters of patterns, comments and other syntaxes. A directory may have them, but a list with them is a mistake. */
+    private static final Pattern NO_BUCKET = Pattern.compile("[*?#;\"'\\[\\]]");
+
     private final Path path;
     private volatile Map<String, AccessKey> keys;
     private String text;
     /** The text of the previous read, which may not be in use. */
     private String previous = "";
 
-    private String lastFailure = "";
+    private volatile @Nullable String problem;
 
     /** Reads the file for the first time. */
     KeysFile(Path path) throws IOException {
@@ -74,18 +84,31 @@ final class KeysFile {
             String now = read(path);
             if (!now.equals(previous)) {
                 previous = now;
-            } else if (!now.equals(text)) {
+                return;
+            }
+            if (!now.equals(text)) {
                 keys = parse(now, path.toString());
                 text = now;
                 LOG.info("The S3 keys in {} were read again: {}", path, new TreeSet<>(keys.keySet()));
             }
-            lastFailure = "";
+            problem = null;
         } catch (IOException e) {
-            if (!e.toString().equals(lastFailure)) {
-                LOG.warn("Cannot read the changed S3 keys, so the old keys stay in use: {}", e.toString());
+            String why = e instanceof FileSystemException
+                    ? path + " is missing, or this user may not read it"
+                    : e.getMessage();
+            String sentence = "The file of S3 keys is rejected, so the old keys stay in use. " + why;
+            // The status page needs no key, so it gets no directory.
+            String shown = sentence.replace(path.toString(), String.valueOf(path.getFileName()));
+            if (!shown.equals(problem)) {
+                LOG.warn("{}", sentence);
             }
-            lastFailure = e.toString();
+            problem = shown;
         }
+    }
+
+    /** Says why the keys in use are not those of the file. */
+    Optional<String> problem() {
+        return Optional.ofNullable(problem);
     }
 
     private static String read(Path path) throws IOException {
@@ -110,10 +133,13 @@ final class KeysFile {
         }
     }
 
+    /** A value without its quotes and its comment. */
+    private record Setting(String value, int line) {}
+
     /** Returns the keys by their ids. A file without profiles locks everybody out. */
     static Map<String, AccessKey> parse(String text, String file) throws IOException {
-        Map<Integer, Map<String, String>> profilesByLine = new LinkedHashMap<>();
-        Map<String, String> profile = null;
+        Map<Integer, Map<String, Setting>> profilesByLine = new LinkedHashMap<>();
+        Map<String, Setting> profile = null;
         int number = 0;
         for (String line : text.replace("\ufeff", "").lines().map(String::strip).toList()) {
             number++;
@@ -122,46 +148,66 @@ final class KeysFile {
             }
             int equals = line.indexOf('=');
             String name = line.substring(0, Math.max(0, equals)).strip().toLowerCase(Locale.ROOT);
-            if (line.startsWith("[") && line.endsWith("]")) {
+            String value = line.substring(equals + 1).strip();
+            if (PROFILE.matcher(line).matches()) {
                 profile = new HashMap<>();
                 profilesByLine.put(number, profile);
             } else if (profile == null) {
                 throw wrong(number, file, "begin with a profile, such as [default]");
             } else if (!SETTINGS.contains(name)) {
                 throw wrong(number, file, "write NAME = VALUE, with one of " + SETTINGS);
-            } else if (profile.put(name, line.substring(equals + 1).strip()) != null) {
+            } else if (profile.put(name, new Setting(plain(value), number)) != null) {
                 throw wrong(number, file, "the profile has " + name + " twice, so remove one");
             }
         }
         Map<String, AccessKey> keys = new HashMap<>();
-        for (Map.Entry<Integer, Map<String, String>> each : profilesByLine.entrySet()) {
-            if (keys.put(each.getValue().get(ID), key(each.getValue(), each.getKey(), file)) != null) {
-                throw wrong(each.getKey(), file, "give each profile its own " + ID);
+        for (Map.Entry<Integer, Map<String, Setting>> each : profilesByLine.entrySet()) {
+            Setting id = each.getValue().getOrDefault(ID, new Setting("", each.getKey()));
+            if (keys.put(id.value(), key(id, each.getValue(), each.getKey(), file)) != null) {
+                throw wrong(id.line(), file, "give each profile its own " + ID);
             }
         }
         return Map.copyOf(keys);
     }
 
-    private static AccessKey key(Map<String, String> profile, int line, String file) throws IOException {
-        String id = profile.getOrDefault(ID, "");
-        String secret = profile.getOrDefault(SECRET, "");
-        String access = profile.getOrDefault(ACCESS, "write");
-        String names = profile.get(BUCKETS);
-        Set<String> buckets = names == null ? null : Set.copyOf(List.of(names.split("\\s*,\\s*", -1)));
-        if (!ID_FORM.matcher(id).matches()) {
-            throw wrong(line, file, "give the profile an " + ID + " of 1 to 128 letters and digits");
+    private static String plain(String value) {
+        Matcher quoted = QUOTED.matcher(value);
+        return quoted.matches() ? quoted.group(quoted.group(1) == null ? 2 : 1) : COMMENT.split(value, 2)[0].strip();
+    }
+
+    private static AccessKey key(Setting id, Map<String, Setting> profile, int line, String file) throws IOException {
+        Setting secret = profile.getOrDefault(SECRET, new Setting("", line));
+        Setting access = profile.getOrDefault(ACCESS, new Setting("write", line));
+        if (!ID_FORM.matcher(id.value()).matches()) {
+            throw wrong(id.line(), file, "give the profile an " + ID + " of 1 to 128 letters and digits");
         }
-        if (secret.length() < MIN_SECRET_CHARS) {
+        if (secret.value().length() < MIN_SECRET_CHARS) {
             throw wrong(
-                    line, file, "give the profile an " + SECRET + " of at least " + MIN_SECRET_CHARS + " characters");
+                    secret.line(),
+                    file,
+                    "give the profile an " + SECRET + " of at least " + MIN_SECRET_CHARS + " characters");
         }
-        if (!access.equals("read") && !access.equals("write")) {
-            throw wrong(line, file, "write 'access = read' or 'access = write' in the profile");
+        if (!access.value().equals("read") && !access.value().equals("write")) {
+            throw wrong(access.line(), file, "write 'access = read' or 'access = write' in the profile");
         }
-        if (buckets != null && !buckets.stream().allMatch(ObjectName::isBucket)) {
-            throw wrong(line, file, "write the buckets of the profile as 'buckets = a, b'");
+        Setting buckets = profile.getOrDefault(BUCKETS, new Setting("*", line));
+        return new AccessKey(
+                id.value(),
+                secret.value(),
+                access.value().equals("write"),
+                buckets.value().equals("*") ? null : buckets(buckets, file));
+    }
+
+    private static Set<String> buckets(Setting list, String file) throws IOException {
+        Set<String> buckets = new HashSet<>();
+        for (String each : list.value().split("[\\s,]+", -1)) {
+            String name = plain(each);
+            if (!ObjectName.isBucket(name) || NO_BUCKET.matcher(name).find()) {
+                throw wrong(list.line(), file, "write complete names as 'buckets = a, b', or 'buckets = *' for all");
+            }
+            buckets.add(name);
         }
-        return new AccessKey(id, secret, access.equals("write"), buckets);
+        return buckets;
     }
 
     private static IOException wrong(int line, String file, String advice) {

@@ -7,13 +7,17 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.s3.S3Exception.Code;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import java.util.zip.DataFormatException;
 import java.util.zip.Deflater;
 import java.util.zip.Inflater;
@@ -47,6 +51,20 @@ final class Metadata {
     private static final String PLAIN = "s3.";
     private static final String DEFLATED = "s3.z";
     private static final String TIME = "s3.time";
+    private static final Pattern OURS = Pattern.compile("s3\\.(etag|time|z?\\d+)");
+    /** The content types by extension. The JDK's table differs between versions, and thereby between nodes. */
+    private static final Map<String, String> TYPES = Stream.of("""
+            html=text/html htm=text/html css=text/css js=text/javascript mjs=text/javascript txt=text/plain log=text/plain
+            csv=text/csv tsv=text/tab-separated-values md=text/markdown json=application/json map=application/json
+            xml=application/xml yaml=application/yaml yml=application/yaml pdf=application/pdf wasm=application/wasm
+            webmanifest=application/manifest+json parquet=application/vnd.apache.parquet zip=application/zip
+            gz=application/gzip tar=application/x-tar zst=application/zstd jar=application/java-archive png=image/png
+            jpg=image/jpeg jpeg=image/jpeg gif=image/gif webp=image/webp avif=image/avif svg=image/svg+xml bmp=image/bmp
+            ico=image/vnd.microsoft.icon tif=image/tiff tiff=image/tiff mp3=audio/mpeg wav=audio/wav ogg=audio/ogg
+            mp4=video/mp4 webm=video/webm woff=font/woff woff2=font/woff2 ttf=font/ttf otf=font/otf""".split("\\s+", -1))
+            .map(pair -> pair.split("=", -1))
+            .collect(Collectors.toUnmodifiableMap(pair -> pair[0], pair -> pair[1]));
+
     private static final int MAX_USER_BYTES = 2_048;
     private static final int MAX_TEXT_BYTES = 2 * Connection.MAX_HEADER_BYTES;
     private static final int MAX_PACKED_BYTES =
@@ -99,7 +117,7 @@ final class Metadata {
     /** {@code aws-chunked} describes the request, not the object. */
     private static String withoutChunked(String encodings) {
         return Arrays.stream(encodings.split(",", -1))
-                .filter(each -> !each.strip().equals("aws-chunked"))
+                .filter(each -> !each.strip().equalsIgnoreCase("aws-chunked"))
                 .collect(Collectors.joining(","))
                 .strip();
     }
@@ -189,7 +207,12 @@ final class Metadata {
     /** Returns the headers of a reply to {@code request}. */
     Map<String, String> headersFor(Request request) throws S3Exception {
         Map<String, String> headers = headers();
-        headers.putIfAbsent(TYPE, "binary/octet-stream");
+        if (!headers.containsKey(TYPE)) {
+            String extension =
+                    request.key().substring(request.key().lastIndexOf('.') + 1).toLowerCase(Locale.ROOT);
+            headers.put(TYPE, TYPES.getOrDefault(request.key().contains(".") ? extension : "", "binary/octet-stream"));
+            headers.put("x-content-type-options", "nosniff");
+        }
         for (String name : request.query().isEmpty() ? List.<String>of() : CONTENT_HEADERS) {
             String override = request.query().get("response-" + name);
             if (override != null) {
@@ -205,21 +228,39 @@ final class Metadata {
     }
 
     /**
-     * Returns the attributes of an object that replaces {@code previous}. A file keeps its creation time if it is written again with the
-     * same content, so the time is stored whenever the content may be the same.
+     * Returns the attributes of an object that replaces {@code previous}. The attributes of other programs stay, because filters depend on
+     * them; a copy also gets those of its {@code source}. A file keeps its creation time if it is written again with the same content, so the
+     * time is stored whenever the content may be the same.
      */
-    Attributes attributes(ETag etag, @Nullable FileEntry previous, Instant now) {
-        Map<String, String> all = new HashMap<>(packed);
-        all.put(ETag.ATTRIBUTE, etag.stored());
-        if (previous != null && etag.fits(previous)) {
-            all.put(TIME, Long.toString(now.toEpochMilli()));
+    Attributes attributes(ETag etag, @Nullable FileEntry source, @Nullable FileEntry previous, Instant now)
+            throws S3Exception {
+        Map<String, String> all = new HashMap<>();
+        if (previous != null) {
+            all.putAll(previous.attributes().asMap());
         }
-        return Attributes.of(all);
+        if (source != null) {
+            all.putAll(source.attributes().asMap());
+        }
+        all.keySet().removeIf(OURS.asMatchPredicate());
+        all.putAll(packed);
+        all.put(ETag.ATTRIBUTE, etag.stored());
+        all.put(TIME, Long.toString(now.toEpochMilli()));
+        try {
+            // Checked with the time, which a later move may add.
+            Attributes dated = Attributes.of(all);
+            all.remove(TIME);
+            return previous != null && etag.fits(previous) ? dated : Attributes.of(all);
+        } catch (IllegalArgumentException e) {
+            throw Code.METADATA_TOO_LARGE.because("The metadata does not fit beside the other attributes of the file ("
+                    + e.getMessage() + "): send less, or remove attributes with 'fr put'");
+        }
     }
 
+    /** Has whole seconds, because HTTP's dates have no more. */
     static Instant lastModified(FileEntry entry) {
         String time = entry.attributes().asMap().getOrDefault(TIME, "");
         long millis = time.length() > 13 ? -1 : Request.digits(time);
-        return Instant.ofEpochMilli(Math.max(millis, entry.createdAt().toEpochMilli()));
+        return Instant.ofEpochMilli(Math.max(millis, entry.createdAt().toEpochMilli()))
+                .truncatedTo(ChronoUnit.SECONDS);
     }
 }

@@ -3,11 +3,14 @@ package io.filereplication.s3;
 import static io.filereplication.s3.S3Exception.quote;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import java.time.InstantSource;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
@@ -16,8 +19,11 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The manifest as buckets and keys. Thread-safe.
@@ -29,15 +35,28 @@ import org.jspecify.annotations.Nullable;
 final class Namespace {
     static final int MAX_PAGE = 1_000;
 
+    /** A page ends early when its keys are this long together, so that a small request gets no huge reply. */
+    static final int MAX_PAGE_CHARS = 256 * 1024;
+
+    /** Like any marker, this file makes every node keep Last-Modified from going back. {@code client.S3Files} has that rule. */
+    private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
+
+    private static final Logger LOG = LoggerFactory.getLogger(Namespace.class);
+    private static final int NOTE_RETRY_MILLIS = 60_000;
     private static final int QUORUM_SECONDS = 10;
     private static final int MAX_ATTEMPTS = 20;
     private static final Comparator<String> UTF8_ORDER =
             (one, other) -> Arrays.compareUnsigned(one.getBytes(UTF_8), other.getBytes(UTF_8));
 
     private final FileReplication files;
+    private final Workers workers;
+    private final InstantSource clock;
+    private final AtomicLong nextNoteMillis = new AtomicLong();
 
-    Namespace(FileReplication files) {
+    Namespace(FileReplication files, Workers workers, InstantSource clock) {
         this.files = files;
+        this.workers = workers;
+        this.clock = clock;
     }
 
     CompletableFuture<Void> awaitCurrent() {
@@ -58,11 +77,57 @@ final class Namespace {
                         : CompletableFuture.failedFuture(failure));
     }
 
-    /** Throws unless the bucket was created or has an object. */
+    /** Returns true if the bucket was created or has an object. */
+    boolean hasBucket(String name) {
+        return ObjectName.isBucket(name)
+                && !(files.list(ObjectName.toMarker(name + "/"), null, 1).isEmpty()
+                        && files.list(name + "/", null, 1).isEmpty());
+    }
+
     void requireBucket(String bucket) throws S3Exception {
-        if (files.get(new ObjectName(bucket, "").path()) == null
-                && list(bucket + "/", "", "", 1).isEmpty()) {
+        if (files.get(new ObjectName(bucket, "").path()) != null) {
+            return;
+        }
+        if (!hasBucket(bucket)) {
             throw Code.NO_SUCH_BUCKET.because("There is no bucket " + quote(bucket) + ": create it, or check its name");
+        }
+        if (files.get(SERVED) == null && files.list(ObjectName.MARKERS, null, 1).isEmpty()) {
+            long now = clock.millis();
+            if (nextNoteMillis.getAndUpdate(next -> next <= now ? now + NOTE_RETRY_MILLIS : next) <= now) {
+                var unused = tryPutEmpty(SERVED);
+            }
+        }
+    }
+
+    /**
+     * Runs a delete like {@link #untilDecided}. A bucket that exists only by its files gets a marker first, so that it stays. That is a
+     * change of its own and may fail, because a delete must work on a full disk.
+     */
+    CompletableFuture<Reply> keepingBucket(String bucket, Workers.Step<Reply> delete) throws S3Exception {
+        FilePath marker = new ObjectName(bucket, "").path();
+        return files.get(marker) != null || !hasBucket(bucket)
+                ? untilDecided(workers.writing, delete)
+                : tryPutEmpty(marker).thenComposeAsync(done -> untilDecided(workers.writing, delete), workers.writing);
+    }
+
+    private CompletableFuture<Boolean> tryPutEmpty(FilePath path) {
+        return Workers.on(workers.writing, () -> {
+                    try (FileChange change = files.change()) {
+                        putEmpty(change, path, Attributes.NONE);
+                        return change.commitAsync();
+                    }
+                })
+                .handle((done, failure) -> {
+                    if (failure != null) {
+                        LOG.debug("Cannot write {}", path, Workers.cause(failure));
+                    }
+                    return failure == null;
+                });
+    }
+
+    static void putEmpty(FileChange change, FilePath path, Attributes attributes) throws StorageException {
+        try (FileChange.NewFile file = change.create(path, 0)) {
+            file.finish(attributes);
         }
     }
 

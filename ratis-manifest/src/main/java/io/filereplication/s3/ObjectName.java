@@ -20,7 +20,7 @@ import io.filereplication.s3.S3Exception.Code;
 record ObjectName(String bucket, String key) {
     static final String MARKERS = ".s3-markers/";
 
-    private static final int MAX_KEY_BYTES = 1_024;
+    static final int MAX_KEY_BYTES = 1_024;
 
     static ObjectName of(Request request) {
         return new ObjectName(request.bucket(), request.key());
@@ -30,8 +30,8 @@ record ObjectName(String bucket, String key) {
     static ObjectName sourceOf(Request request) throws S3Exception {
         String header = request.headers().getOrDefault(Operation.COPY_SOURCE, "");
         int version = header.indexOf("?versionId=");
-        requireNoVersion(version < 0 ? "" : header.substring(version + "?versionId=".length()));
-        String path = Request.decode(version < 0 ? header : header.substring(0, version));
+        requireNoVersion(version < 0 ? "" : header.substring(version + "?versionId=".length()), true);
+        String path = Request.decodeForm(version < 0 ? header : header.substring(0, version));
         int start = path.startsWith("/") ? 1 : 0;
         int slash = path.indexOf('/', start);
         if (slash < 0 || slash == path.length() - 1) {
@@ -41,9 +41,10 @@ record ObjectName(String bucket, String key) {
     }
 
     /** The only version of an object has the id {@code null}. */
-    static void requireNoVersion(String id) throws S3Exception {
+    static void requireNoVersion(String id, boolean isRead) throws S3Exception {
         if (!id.isEmpty() && !id.equals("null")) {
-            throw Code.NOT_IMPLEMENTED.because("Objects have no versions: send the request without " + quote(id));
+            throw (isRead ? Code.INVALID_ARGUMENT : Code.NOT_IMPLEMENTED)
+                    .because("Objects have no versions: send the request without " + quote(id));
         }
     }
 

@@ -13,7 +13,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** GetObject and HeadObject, and the source of a copy. Thread-safe. */
@@ -41,24 +40,25 @@ final class ObjectReads {
     }
 
     /** Runs {@code use} with the object. If the bytes are not here, waits without a thread, and runs it again on {@code pool}. */
-    CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, BooleanSupplier isAbandoned, Use use) {
-        return whenLocal(name, pool, isAbandoned, use, 0);
+    CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, Operations.Caller caller, Use use) {
+        return whenLocal(name, pool, caller, use, 0);
     }
 
     private CompletableFuture<Reply> whenLocal(
-            ObjectName name, Executor pool, BooleanSupplier isAbandoned, Use use, int polls) {
+            ObjectName name, Executor pool, Operations.Caller caller, Use use, int polls) {
         return Workers.now(() -> {
+            caller.requireAllowed();
             FileEntry entry = namespace.require(name);
             try {
                 return use.of(entry);
             } catch (FileNotLocalException e) {
-                if (polls == MAX_POLLS || isAbandoned.getAsBoolean()) {
+                if (polls == MAX_POLLS || caller.isAbandoned()) {
                     throw e;
                 }
                 return files.awaitLocal(entry.path(), POLL)
                         .exceptionallyCompose(
                                 late -> polls == 0 ? requireWanted(entry) : CompletableFuture.completedFuture(entry))
-                        .thenComposeAsync(here -> whenLocal(name, pool, isAbandoned, use, polls + 1), pool);
+                        .thenComposeAsync(here -> whenLocal(name, pool, caller, use, polls + 1), pool);
             }
         });
     }
@@ -72,8 +72,8 @@ final class ObjectReads {
         });
     }
 
-    CompletableFuture<Reply> get(Request request, BooleanSupplier isAbandoned) {
-        return whenLocal(ObjectName.of(request), workers.reading, isAbandoned, entry -> {
+    CompletableFuture<Reply> get(Request request, Operations.Caller caller) {
+        return whenLocal(ObjectName.of(request), workers.reading, caller, entry -> {
             Reply head = head(request, entry);
             Range range = head.range();
             if (range.sizeBytes() > Body.SMALL_DOCUMENT_BYTES) {

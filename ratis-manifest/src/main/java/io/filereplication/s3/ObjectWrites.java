@@ -13,10 +13,11 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 
 /** PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe. */
 final class ObjectWrites {
+    private static final int MAX_DELETED_CHARS = Namespace.MAX_PAGE * ObjectName.MAX_KEY_BYTES;
+
     private final FileReplication files;
     private final Namespace namespace;
     private final ObjectReads reads;
@@ -44,7 +45,7 @@ final class ObjectWrites {
         Metadata metadata = Metadata.of(request);
         return namespace.untilDecided(workers.writing, () -> {
             FileEntry present = namespace.replaceable(request, path);
-            Attributes attributes = metadata.attributes(body.etag(), present, clock.instant());
+            Attributes attributes = metadata.attributes(body.etag(), null, present, clock.instant());
             try (FileChange change = body.put(path, attributes)) {
                 return Namespace.commit(change, request, path, present)
                         .thenApply(entry -> Reply.empty(200).with(body));
@@ -52,7 +53,7 @@ final class ObjectWrites {
         });
     }
 
-    CompletableFuture<Reply> copy(Request request, BooleanSupplier isAbandoned) throws S3Exception {
+    CompletableFuture<Reply> copy(Request request, Operations.Caller caller) throws S3Exception {
         ObjectName from = ObjectName.sourceOf(request);
         FilePath path = ObjectName.of(request).newPath();
         String directive = request.headers().getOrDefault("x-amz-metadata-directive", "COPY");
@@ -78,12 +79,13 @@ final class ObjectWrites {
             ETag etag = ETag.of(source);
             Metadata metadata = replacement == null ? Metadata.of(source) : replacement;
             try (FileChange change = files.change()) {
-                change.copyInBackground(source, path, metadata.attributes(etag, present, clock.instant()));
+                change.copyInBackground(source, path, metadata.attributes(etag, source, present, clock.instant()));
+                caller.requireAllowed();
                 return Namespace.commit(change, request, path, present)
                         .thenApply(entry -> copied("CopyObjectResult", etag, entry));
             }
         };
-        return namespace.untilDecided(workers.writing, () -> reads.whenLocal(from, workers.writing, isAbandoned, copy));
+        return namespace.untilDecided(workers.writing, () -> reads.whenLocal(from, workers.writing, caller, copy));
     }
 
     static Reply copied(String root, ETag etag, FileEntry entry) {
@@ -93,7 +95,7 @@ final class ObjectWrites {
 
     CompletableFuture<Reply> delete(Request request) throws S3Exception {
         FilePath path = ObjectName.of(request).path();
-        return namespace.untilDecided(workers.writing, () -> {
+        return namespace.keepingBucket(request.bucket(), () -> {
             FileEntry present = files.get(path);
             Conditions.requireForWrite(request, present);
             if (present == null) {
@@ -116,8 +118,13 @@ final class ObjectWrites {
             throw XmlElement.malformed(
                     "it has " + objects.size() + " objects, not 1 to " + Namespace.MAX_PAGE, document.name());
         }
+        // The reply repeats each key, and escaping can make a key six times as long.
+        if (objects.stream().mapToLong(object -> object.textOf("Key").length()).sum() > MAX_DELETED_CHARS) {
+            throw Code.KEY_TOO_LONG_ERROR.because(
+                    "The keys have more than " + MAX_DELETED_CHARS + " characters together: delete fewer at once");
+        }
         boolean isQuiet = document.textOf("Quiet").strip().equalsIgnoreCase("true");
-        return namespace.untilDecided(workers.writing, () -> {
+        return namespace.keepingBucket(request.bucket(), () -> {
             Xml xml = new Xml("DeleteResult");
             Set<FilePath> paths = new HashSet<>();
             try (FileChange change = files.change()) {
@@ -156,7 +163,7 @@ final class ObjectWrites {
                 throw Code.NOT_IMPLEMENTED.because("A delete cannot depend on " + quote(field.name()) + ": use ETag");
             }
         }
-        ObjectName.requireNoVersion(object.textOf("VersionId"));
+        ObjectName.requireNoVersion(object.textOf("VersionId"), false);
         if (!object.all("ETag").isEmpty()) {
             FileEntry present = namespace.require(name);
             if (!Conditions.matches(object.textOf("ETag"), present)) {

@@ -11,7 +11,7 @@ import java.util.stream.Collectors;
 
 /**
  * The supported operations, and the requests that select them. A request with a parameter that its operation does not list is {@link
- * #UNKNOWN}, so {@code PUT /bucket/key?acl} is never a PutObject.
+ * #UNKNOWN}, so {@code PUT /bucket/key?tagging} is never a PutObject.
  */
 enum Operation {
     LIST_BUCKETS("GET", Target.SERVICE, "", "prefix max-buckets continuation-token bucket-region"),
@@ -20,6 +20,23 @@ enum Operation {
     DELETE_BUCKET("DELETE", Target.BUCKET, "", ""),
     GET_BUCKET_LOCATION("GET", Target.BUCKET, "location", ""),
     GET_BUCKET_VERSIONING("GET", Target.BUCKET, "versioning", ""),
+    GET_BUCKET_ACL("GET", Target.BUCKET, "acl", ""),
+    GET_BUCKET_POLICY("GET", Target.BUCKET, "policy", ""),
+    GET_BUCKET_POLICY_STATUS("GET", Target.BUCKET, "policyStatus", ""),
+    GET_BUCKET_TAGGING("GET", Target.BUCKET, "tagging", ""),
+    GET_BUCKET_CORS("GET", Target.BUCKET, "cors", ""),
+    GET_BUCKET_LIFECYCLE_CONFIGURATION("GET", Target.BUCKET, "lifecycle", ""),
+    GET_BUCKET_ENCRYPTION("GET", Target.BUCKET, "encryption", ""),
+    GET_OBJECT_LOCK_CONFIGURATION("GET", Target.BUCKET, "object-lock", ""),
+    GET_BUCKET_REPLICATION("GET", Target.BUCKET, "replication", ""),
+    GET_BUCKET_WEBSITE("GET", Target.BUCKET, "website", ""),
+    GET_PUBLIC_ACCESS_BLOCK("GET", Target.BUCKET, "publicAccessBlock", ""),
+    GET_BUCKET_OWNERSHIP_CONTROLS("GET", Target.BUCKET, "ownershipControls", ""),
+    GET_BUCKET_NOTIFICATION_CONFIGURATION("GET", Target.BUCKET, "notification", ""),
+    GET_BUCKET_LOGGING("GET", Target.BUCKET, "logging", ""),
+    GET_BUCKET_ACCELERATE_CONFIGURATION("GET", Target.BUCKET, "accelerate", ""),
+    GET_BUCKET_REQUEST_PAYMENT("GET", Target.BUCKET, "requestPayment", ""),
+    PUT_BUCKET_ACL("PUT", Target.BUCKET, "acl", ""),
     LIST_OBJECTS("GET", Target.BUCKET, "", "prefix delimiter encoding-type max-keys marker"),
     LIST_OBJECTS_V2(
             "GET",
@@ -36,6 +53,10 @@ enum Operation {
     GET_OBJECT("GET", Target.OBJECT, "", "versionId partNumber " + Metadata.OVERRIDES),
     HEAD_OBJECT("HEAD", Target.OBJECT, "", "versionId partNumber " + Metadata.OVERRIDES),
     GET_OBJECT_TAGGING("GET", Target.OBJECT, "tagging", "versionId"),
+    GET_OBJECT_ACL("GET", Target.OBJECT, "acl", "versionId"),
+    GET_OBJECT_RETENTION("GET", Target.OBJECT, "retention", "versionId"),
+    GET_OBJECT_LEGAL_HOLD("GET", Target.OBJECT, "legal-hold", "versionId"),
+    PUT_OBJECT_ACL("PUT", Target.OBJECT, "acl", "versionId"),
     DELETE_OBJECT("DELETE", Target.OBJECT, "", "versionId"),
     CREATE_MULTIPART_UPLOAD("POST", Target.OBJECT, "uploads", ""),
     UPLOAD_PART("PUT", Target.OBJECT, "uploadId", "partNumber"),
@@ -56,7 +77,6 @@ enum Operation {
                     + "|user-agent|api-version|request-payer|te|bypass-governance-retention)");
     /** Headers that are supported with one value, which asks for nothing. */
     private static final Map<String, String> DEFAULTS = Map.of(
-            "x-amz-acl", "private",
             "x-amz-storage-class", "STANDARD",
             "x-amz-tagging", "",
             "x-amz-object-ownership", "BucketOwnerEnforced",
@@ -145,7 +165,10 @@ enum Operation {
     private boolean supports(String header, String value) {
         if (header.startsWith(Request.AMZ)) {
             boolean isHarmless = isRead() && !header.contains("encryption") && !header.contains("expected");
-            return isHarmless || SUPPORTED.matcher(header).matches() || value.equalsIgnoreCase(DEFAULTS.get(header));
+            return isHarmless
+                    || PrivateBucket.opensNothing(header, value)
+                    || SUPPORTED.matcher(header).matches()
+                    || value.equalsIgnoreCase(DEFAULTS.get(header));
         }
         boolean writesObject = this == PUT_OBJECT || this == COPY_OBJECT || this == COMPLETE_MULTIPART_UPLOAD;
         return isRead()

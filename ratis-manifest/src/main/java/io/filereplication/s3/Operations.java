@@ -6,7 +6,6 @@ import io.filereplication.StorageException;
 import java.time.InstantSource;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.function.BooleanSupplier;
 
 /** Runs each operation with the class that implements it. All requests are authenticated, authorized and supported. Thread-safe. */
 final class Operations {
@@ -19,10 +18,19 @@ final class Operations {
     private final UploadCleaner cleaner;
     private final Uploads uploads;
 
+    /** The client of a running operation. Any thread may call it. */
+    interface Caller {
+        /** Returns true if the connection is closed. */
+        boolean isAbandoned();
+
+        /** Throws if the key was revoked or restricted meanwhile. An operation that can take long calls this just before its commit. */
+        void requireAllowed() throws S3Exception;
+    }
+
     Operations(FileReplication files, Workers workers, InstantSource clock) {
         this.files = files;
         this.workers = workers;
-        this.namespace = new Namespace(files);
+        this.namespace = new Namespace(files, workers, clock);
         this.buckets = new Buckets(files, namespace);
         this.reads = new ObjectReads(files, namespace, workers);
         this.writes = new ObjectWrites(files, namespace, reads, workers, clock);
@@ -33,6 +41,11 @@ final class Operations {
     /** The first step of each request. Never blocks. */
     CompletableFuture<Void> awaitCurrent() {
         return namespace.awaitCurrent();
+    }
+
+    /** Never blocks. */
+    boolean hasBucket(String name) {
+        return namespace.hasBucket(name);
     }
 
     /** Returns the threads for the other steps. */
@@ -49,7 +62,7 @@ final class Operations {
         if (operation != Operation.LIST_BUCKETS && operation != Operation.CREATE_BUCKET) {
             namespace.requireBucket(request.bucket());
         }
-        ObjectName.requireNoVersion(request.parameter("versionId"));
+        ObjectName.requireNoVersion(request.parameter("versionId"), operation.isRead());
         Body body = new Body(files, workers.hashing, payload.checksums());
         if (operation.storesBody()) {
             FilePath path = operation == Operation.PUT_OBJECT ? writes.target(request) : uploads.target(request);
@@ -61,8 +74,7 @@ final class Operations {
     }
 
     /** The last step, after the body was verified. Blocks, but not for Raft or for bytes of other nodes. */
-    CompletableFuture<Reply> run(
-            Operation operation, Request request, AccessKey key, Body body, BooleanSupplier isAbandoned)
+    CompletableFuture<Reply> run(Operation operation, Request request, AccessKey key, Body body, Caller caller)
             throws S3Exception, StorageException {
         return switch (operation) {
             case LIST_BUCKETS -> buckets.listBuckets(request, key).now();
@@ -72,31 +84,29 @@ final class Operations {
                 buckets.delete(request.bucket())
                         .thenCompose(done -> cleaner.abortAll(request.bucket()))
                         .thenApply(done -> Reply.empty(204));
-            case GET_BUCKET_LOCATION -> Reply.of(new Xml("LocationConstraint")).now();
-            case GET_BUCKET_VERSIONING ->
-                Reply.of(new Xml("VersioningConfiguration")).now();
             case LIST_OBJECTS, LIST_OBJECTS_V2, LIST_OBJECT_VERSIONS ->
                 buckets.listObjects(operation, request).now();
             case LIST_MULTIPART_UPLOADS -> uploads.listUploads(request).now();
             case DELETE_OBJECTS -> writes.deleteAll(request, body);
             case PUT_OBJECT -> writes.put(request, body);
-            case COPY_OBJECT -> writes.copy(request, isAbandoned);
-            case GET_OBJECT -> reads.get(request, isAbandoned);
+            case COPY_OBJECT -> writes.copy(request, caller);
+            case GET_OBJECT -> reads.get(request, caller);
             case HEAD_OBJECT ->
                 ObjectReads.head(request, namespace.require(ObjectName.of(request)))
                         .now();
-            case GET_OBJECT_TAGGING -> {
-                namespace.require(ObjectName.of(request));
-                yield Reply.of(new Xml("Tagging").begin("TagSet")).now();
-            }
             case DELETE_OBJECT -> writes.delete(request);
             case CREATE_MULTIPART_UPLOAD -> uploads.create(request);
             case UPLOAD_PART -> uploads.putPart(request, body);
-            case UPLOAD_PART_COPY -> uploads.copyPart(request, isAbandoned);
-            case COMPLETE_MULTIPART_UPLOAD -> uploads.complete(request, body);
+            case UPLOAD_PART_COPY -> uploads.copyPart(request, caller);
+            case COMPLETE_MULTIPART_UPLOAD -> uploads.complete(request, body, caller);
             case ABORT_MULTIPART_UPLOAD -> uploads.abort(request);
             case LIST_PARTS -> uploads.listParts(request).now();
-            case UNKNOWN -> throw new IllegalArgumentException(request + " is not supported");
+            default -> {
+                if (!request.key().isEmpty()) {
+                    namespace.require(ObjectName.of(request));
+                }
+                yield PrivateBucket.reply(operation, request, body).now();
+            }
         };
     }
 

@@ -12,6 +12,7 @@ import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -59,14 +60,29 @@ final class Payload {
         declaredBytes = declaredBytes(request, operation, chunks != null);
         requireWithinLimit(declaredBytes);
         readChecksums(request, operation);
+        requireAnnounced(request, operation);
+    }
+
+    static S3Exception ambiguousEnd(String coding) {
+        return Code.INVALID_REQUEST.because("Transfer-Encoding is " + quote(coding)
+                + ": send either Content-Length or 'Transfer-Encoding: chunked'");
+    }
+
+    static boolean hasChecksum(Iterable<Map.Entry<String, String>> fields) {
+        for (Map.Entry<String, String> field : fields) {
+            String name = field.getKey().toLowerCase(Locale.ROOT);
+            if (name.startsWith("x-amz-checksum-") || name.equals(Checksum.MD5.header())) {
+                return true;
+            }
+        }
+        return false;
     }
 
     private static long declaredBytes(Request request, Operation operation, boolean isChunked) throws S3Exception {
         String coding = request.header("transfer-encoding");
         // Netty would take another coding for an empty body, and a proxy may find another end than we do.
         if (coding != null && (!coding.equalsIgnoreCase("chunked") || request.header("content-length") != null)) {
-            throw Code.INVALID_REQUEST.because("Transfer-Encoding is " + quote(coding)
-                    + ": send either Content-Length or 'Transfer-Encoding: chunked'");
+            throw ambiguousEnd(coding);
         }
         String decoded = request.header("x-amz-decoded-content-length");
         String length = isChunked ? decoded : request.header("content-length");
@@ -109,13 +125,28 @@ final class Payload {
         }
     }
 
+    /** In a copy and in the frame of a multipart upload, the name of an algorithm is not about this body. */
+    private void requireAnnounced(Request request, Operation operation) throws S3Exception {
+        for (String header : List.of("x-amz-sdk-checksum-algorithm", "x-amz-checksum-algorithm")) {
+            String name = request.header(header);
+            if (name != null && !operation.isRead()) {
+                Checksum announced = Checksum.named(name);
+                boolean isOfBody = operation.storesBody() || operation == Operation.DELETE_OBJECTS;
+                if (isOfBody && !inTrailer.contains(announced) && request.header(announced.header()) == null) {
+                    throw announced.notSent();
+                }
+            }
+        }
+        String type = request.header("x-amz-checksum-type");
+        if (type != null && !type.equalsIgnoreCase("COMPOSITE") && !type.equalsIgnoreCase("FULL_OBJECT")) {
+            throw Code.INVALID_REQUEST.because(
+                    "x-amz-checksum-type is " + quote(type) + ": send COMPOSITE or FULL_OBJECT");
+        }
+    }
+
     /** The length of the content, or -1 if the client does not know it. */
     long declaredBytes() {
         return declaredBytes;
-    }
-
-    long maxBytes() {
-        return maxBytes;
     }
 
     /** The checksums that the body must compute. */

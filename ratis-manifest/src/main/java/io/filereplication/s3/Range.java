@@ -14,12 +14,13 @@ import org.jspecify.annotations.Nullable;
 record Range(long start, long sizeBytes) {
     static final Range NONE = new Range(0, 0);
 
-    private static final Pattern FORM = Pattern.compile("bytes=(\\d*)-(\\d*)");
+    /** HTTP allows any case in the unit, and empty elements in a list. */
+    private static final Pattern FORM = Pattern.compile("(?i)bytes=[, \t]*+(\\d*+)-(\\d*+)[, \t]*+");
 
     /** Parses the header {@code Range}. Returns null for a header that HTTP lets us ignore, such as one with several ranges. */
     static @Nullable Range parse(String header, long objectBytes) throws S3Exception {
         Matcher form = FORM.matcher(header);
-        if (!form.matches() || header.equals("bytes=-")) {
+        if (!form.matches() || (form.group(1).isEmpty() && form.group(2).isEmpty())) {
             return null;
         }
         boolean isSuffix = form.group(1).isEmpty();
@@ -50,7 +51,7 @@ record Range(long start, long sizeBytes) {
 
     /** A missing or huge position lies beyond every object. */
     private static long position(String digits) {
-        long position = Request.digits(digits);
+        long position = Request.digits(digits.replaceFirst("^0+(?=\\d)", ""));
         return position < 0 ? Long.MAX_VALUE : position;
     }
 

@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import org.apache.ratis.thirdparty.io.netty.buffer.ByteBuf;
 import org.apache.ratis.thirdparty.io.netty.buffer.Unpooled;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
@@ -34,15 +35,17 @@ final class ReplySender {
     private static final Logger LOG = LoggerFactory.getLogger(ReplySender.class);
     /** The size of a piece while half of the budget is free. Large, because each piece wakes two threads. */
     private static final int LARGE_PIECE_BYTES = 1 << 20;
-    /** The size of a piece otherwise. A client must take this many bytes within the timeout. */
-    private static final int PROGRESS_BYTES = 256 * 1024;
+    /** The size of a piece otherwise. */
+    private static final int PIECE_BYTES = 256 * 1024;
     /** The size of a piece if the budget is exhausted. */
     private static final int SMALL_PIECE_BYTES = 16 * 1024;
 
     private final Shared shared;
     private final Channel channel;
     private final boolean isHead;
-    private final Runnable progressed;
+    /** Gets the size of each piece that is handed to the network. */
+    private final LongConsumer sending;
+
     private final String requestId = HexFormat.of()
             .withUpperCase()
             .toHexDigits(ThreadLocalRandom.current().nextLong());
@@ -51,11 +54,11 @@ final class ReplySender {
 
     private boolean isReading;
 
-    ReplySender(Shared shared, Channel channel, boolean isHead, Runnable progressed) {
+    ReplySender(Shared shared, Channel channel, boolean isHead, LongConsumer sending) {
         this.shared = shared;
         this.channel = channel;
         this.isHead = isHead;
-        this.progressed = progressed;
+        this.sending = sending;
     }
 
     /** Runs {@code task} on the event loop. After the loop has ended, runs it here, because it releases files and buffers. */
@@ -123,6 +126,7 @@ final class ReplySender {
             } else {
                 channel.write(head(reply, isReusable));
             }
+            sending.accept(document.readableBytes());
             channel.writeAndFlush(new DefaultLastHttpContent(document))
                     .addListener(sent -> done.accept(sent.isSuccess()));
         }
@@ -130,7 +134,7 @@ final class ReplySender {
 
     private void sendPiece(Reply reply, OpenFile file, long position, boolean isReusable, Consumer<Boolean> done) {
         long rest = reply.range().end() - position;
-        int large = (int) Math.min(rest, shared.streams().isHalfFree() ? LARGE_PIECE_BYTES : PROGRESS_BYTES);
+        int large = (int) Math.min(rest, shared.streams().isHalfFree() ? LARGE_PIECE_BYTES : PIECE_BYTES);
         int reserved = large > SMALL_PIECE_BYTES && shared.streams().tryReserve(large) ? large : 0;
         int bytes = reserved > 0 ? large : Math.min(large, SMALL_PIECE_BYTES);
         isReading = true;
@@ -146,15 +150,11 @@ final class ReplySender {
                         hasBegun = true;
                         channel.write(head(reply, isReusable));
                     }
-                    while (piece.readableBytes() > PROGRESS_BYTES) {
-                        channel.write(new DefaultHttpContent(piece.readRetainedSlice(PROGRESS_BYTES)))
-                                .addListener(sent -> progressed.run());
-                    }
+                    sending.accept(bytes);
                     channel.writeAndFlush(
                                     bytes == rest ? new DefaultLastHttpContent(piece) : new DefaultHttpContent(piece))
                             .addListener(sent -> {
                                 shared.streams().release(reserved);
-                                progressed.run();
                                 if (sent.isSuccess() && bytes < rest) {
                                     sendPiece(reply, file, position + bytes, isReusable, done);
                                 } else {

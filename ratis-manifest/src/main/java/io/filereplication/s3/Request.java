@@ -13,6 +13,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -35,9 +36,13 @@ record Request(
     static final String AMZ = "x-amz-";
 
     private static final HexFormat HEX = HexFormat.of().withUpperCase();
+    private static final Pattern ABSOLUTE = Pattern.compile("(?i)https?://([^/?]*)/?");
     private static final Pattern HEADER_NAME = Pattern.compile("[a-z0-9!#$%&'*+.^_`|~-]+");
 
-    static Request parse(String method, String uri, Iterable<Map.Entry<String, String>> lines) throws S3Exception {
+    static Request parse(String method, String target, Iterable<Map.Entry<String, String>> lines) throws S3Exception {
+        Matcher absolute = ABSOLUTE.matcher(target);
+        boolean isAbsolute = absolute.lookingAt();
+        String uri = isAbsolute ? "/" + target.substring(absolute.end()) : target;
         if (!uri.startsWith("/")) {
             throw Code.INVALID_URI.because("The path " + quote(uri) + " does not begin with '/': send /BUCKET/KEY");
         }
@@ -47,6 +52,10 @@ record Request(
         SortedMap<String, String> sent = new TreeMap<>();
         for (Map.Entry<String, String> line : lines) {
             sent.merge(line.getKey().toLowerCase(Locale.ROOT), line.getValue(), (one, other) -> one + "," + other);
+        }
+        if (isAbsolute) {
+            // RFC 9112 lets the target win. The signature then has to cover this name.
+            sent.put("host", absolute.group(1));
         }
         SortedMap<String, String> headers = query.isEmpty() ? sent : new TreeMap<>(sent);
         for (Map.Entry<String, String> parameter : query.entrySet()) {
@@ -60,10 +69,10 @@ record Request(
 
     private static Map<String, String> query(String text) throws S3Exception {
         Map<String, String> query = new HashMap<>();
-        for (String parameter : text.replace('+', ' ').split("&", -1)) {
+        for (String parameter : text.split("&", -1)) {
             int equals = parameter.indexOf('=');
-            String name = decode(equals < 0 ? parameter : parameter.substring(0, equals));
-            String value = equals < 0 ? "" : decode(parameter.substring(equals + 1));
+            String name = decodeForm(equals < 0 ? parameter : parameter.substring(0, equals));
+            String value = equals < 0 ? "" : decodeForm(parameter.substring(equals + 1));
             if (!parameter.isEmpty() && query.put(name, value) != null) {
                 throw Code.INVALID_ARGUMENT.because("The parameter " + quote(name) + " occurs twice: send it once");
             }
@@ -85,6 +94,15 @@ record Request(
         return HEADER_NAME.matcher(name).matches()
                 && value.chars().allMatch(c -> c == '\t' || (c >= ' ' && c != 0x7f && c <= 0xff))
                 && value.equals(value.trim());
+    }
+
+    /** Returns this request for another decoded path. */
+    Request at(String other) {
+        return new Request(method, rawPath, other, query, sent, headers);
+    }
+
+    Request inBucket(String bucket) {
+        return at("/" + bucket + path);
     }
 
     String bucket() {
@@ -124,6 +142,11 @@ record Request(
         boolean isNumber =
                 !text.isEmpty() && text.length() <= 18 && text.chars().allMatch(c -> c >= '0' && c <= '9');
         return isNumber ? Long.parseLong(text) : -1;
+    }
+
+    /** Like {@link #decode}, but {@code +} is a space. */
+    static String decodeForm(String text) throws S3Exception {
+        return decode(text.replace('+', ' '));
     }
 
     /** Decodes percent-encoded UTF-8. Malformed text is rejected, because a replacement character would change a key. */

@@ -4,12 +4,18 @@ import io.filereplication.FileReplication;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.PrivateKey;
+import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.InstantSource;
+import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -30,6 +36,7 @@ import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponseEncod
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContext;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContextBuilder;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultThreadFactory;
 import org.jspecify.annotations.Nullable;
@@ -47,6 +54,10 @@ import org.jspecify.annotations.Nullable;
 @SuppressWarnings("FutureReturnValueIgnored") // The periodic tasks report their own failures.
 public final class S3Endpoint implements AutoCloseable {
     private static final int BUDGET_BYTES = 32 << 20;
+    private static final int PUT_BYTES = 16 << 20;
+    /** Small, because a parsed document and its reply take several times its size. */
+    private static final int REQUEST_BYTES = 3 * Body.MAX_DOCUMENT_BYTES;
+
     private static final int MAX_NETWORK_THREADS = 8;
     private static final int CLOSE_SECONDS = 10;
     private static final int RELOAD_MILLIS = 500;
@@ -63,11 +74,14 @@ public final class S3Endpoint implements AutoCloseable {
         shared = new Shared(
                 new Operations(settings.files, workers, settings.clock),
                 keys,
+                settings.hosts,
                 new Connections(settings.limits.connections()),
                 workers,
                 settings.clock,
                 new Budget(BUDGET_BYTES),
-                new Budget(BUDGET_BYTES),
+                new Budget(PUT_BYTES),
+                new Documents(REQUEST_BYTES, settings.clock),
+                new Documents(BUDGET_BYTES, settings.clock),
                 settings.replies);
         int threads = Math.min(MAX_NETWORK_THREADS, Runtime.getRuntime().availableProcessors());
         network = new NioEventLoopGroup(threads, new DefaultThreadFactory(name + "-network", true));
@@ -120,6 +134,11 @@ public final class S3Endpoint implements AutoCloseable {
         return address;
     }
 
+    /** Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
+    public Optional<String> problem() {
+        return shared.keys().problem();
+    }
+
     CompletableFuture<Boolean> sweep() {
         return shared.operations().sweep();
     }
@@ -145,6 +164,7 @@ public final class S3Endpoint implements AutoCloseable {
         private @Nullable Path tlsKey;
         private @Nullable Path tlsCertificate;
         private boolean isInsecure;
+        private HostNames hosts = new HostNames(List.of());
         private ObjIntConsumer<String> replies = (operation, status) -> {};
         private InstantSource clock = InstantSource.system();
         private Connection.Limits limits = Connection.Limits.DEFAULT;
@@ -155,10 +175,21 @@ public final class S3Endpoint implements AutoCloseable {
             this.keys = Objects.requireNonNull(keys, "keys");
         }
 
-        /** Serves HTTPS. Both files are PEM: an unencrypted private key in PKCS #8, and the certificate with its chain. */
+        /** Serves HTTPS. Both files are PEM: a private key without a password, and the certificate with its chain. */
         public Builder setTls(Path key, Path certificate) {
             tlsKey = Objects.requireNonNull(key, "key");
             tlsCertificate = Objects.requireNonNull(certificate, "certificate");
+            return this;
+        }
+
+        /**
+         * Sets the host names of the endpoint, such as {@code s3.example.com}. {@code BUCKET.s3.example.com} then addresses a bucket, as
+         * most SDKs expect.
+         *
+         * @throws IllegalArgumentException if an element is no host name
+         */
+        public Builder setDomains(Collection<String> domains) {
+            hosts = new HostNames(domains);
             return this;
         }
 
@@ -226,22 +257,28 @@ public final class S3Endpoint implements AutoCloseable {
                 return null;
             }
             try {
-                SslContext tls = SslContextBuilder.forServer(tlsCertificate.toFile(), tlsKey.toFile())
+                List<X509Certificate> chain = PemFiles.chain(tlsCertificate);
+                PrivateKey key = PemFiles.key(tlsKey, chain.get(0).getPublicKey());
+                // Netty's native TLS cannot use keys such as Ed25519.
+                SslProvider provider = List.of("RSA", "EC").contains(key.getAlgorithm()) ? null : SslProvider.JDK;
+                SslContext tls = SslContextBuilder.forServer(key, chain)
+                        .sslProvider(provider)
                         .build();
-                tryHandshake(tls);
+                tryHandshake(tls, provider);
                 return tls;
-            } catch (SSLException | IllegalArgumentException e) {
+            } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
                 throw new IllegalArgumentException(
                         "The S3 endpoint cannot use the key " + tlsKey + " with the certificate " + tlsCertificate
-                                + " (" + e.getMessage()
-                                + "): name an unencrypted PKCS #8 key and its certificate, both as PEM",
+                                + " (" + (e instanceof FileSystemException ? "cannot read " : "") + e.getMessage()
+                                + "): name a private key and its certificate, both as PEM",
                         e);
             }
         }
 
         /** Connects to {@code tls} in memory, because only a handshake fails if the key belongs to another certificate. */
-        private static void tryHandshake(SslContext tls) throws SSLException {
+        private static void tryHandshake(SslContext tls, @Nullable SslProvider provider) throws SSLException {
             SslContext trusting = SslContextBuilder.forClient()
+                    .sslProvider(provider)
                     .trustManager(InsecureTrustManagerFactory.INSTANCE)
                     .build();
             EmbeddedChannel server = inMemory(tls);

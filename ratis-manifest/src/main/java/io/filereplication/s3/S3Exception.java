@@ -44,8 +44,18 @@ final class S3Exception extends Exception {
         REQUEST_TIME_TOO_SKEWED(403),
         SIGNATURE_DOES_NOT_MATCH(403),
         NO_SUCH_BUCKET(404),
+        NO_SUCH_BUCKET_POLICY(404),
+        NO_SUCH_CORS_CONFIGURATION(404, "NoSuchCORSConfiguration"),
         NO_SUCH_KEY(404),
+        NO_SUCH_LIFECYCLE_CONFIGURATION(404),
+        NO_SUCH_PUBLIC_ACCESS_BLOCK_CONFIGURATION(404),
+        NO_SUCH_TAG_SET(404),
         NO_SUCH_UPLOAD(404),
+        NO_SUCH_WEBSITE_CONFIGURATION(404),
+        OBJECT_LOCK_CONFIGURATION_NOT_FOUND_ERROR(404),
+        OWNERSHIP_CONTROLS_NOT_FOUND_ERROR(404),
+        REPLICATION_CONFIGURATION_NOT_FOUND_ERROR(404),
+        SERVER_SIDE_ENCRYPTION_CONFIGURATION_NOT_FOUND_ERROR(404),
         BUCKET_ALREADY_EXISTS(409),
         BUCKET_NOT_EMPTY(409),
         /** Not a code of Amazon's S3, where {@code a} and {@code a/b} can both exist. */
@@ -82,6 +92,11 @@ final class S3Exception extends Exception {
     private S3Exception(Code code, String message) {
         super(message, null, false, false);
         this.code = code;
+    }
+
+    /** Returns this error with a second sentence, unless {@code advice} is empty. */
+    S3Exception withAdvice(String advice) {
+        return advice.isEmpty() ? this : code.because(getMessage() + ". " + advice);
     }
 
     Code code() {

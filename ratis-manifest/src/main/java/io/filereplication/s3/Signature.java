@@ -61,9 +61,11 @@ final class Signature {
     private final String time;
     private final String scope;
     private final String payload;
+    private Request request;
     private String previous = "";
 
-    private Signature(AccessKey key, String time, String scope, String payload) {
+    private Signature(Request request, AccessKey key, String time, String scope, String payload) {
+        this.request = request;
         this.key = key;
         this.time = time;
         this.scope = scope;
@@ -89,7 +91,7 @@ final class Signature {
         if (key == null) {
             throw Code.INVALID_ACCESS_KEY_ID.because("The access key is unknown: use one from the node's file of keys");
         }
-        Signature signature = new Signature(key, time, credential.group(2), claim.payload());
+        Signature signature = new Signature(request, key, time, credential.group(2), claim.payload());
         String rest = "\n" + canonicalQuery(request) + "\n" + canonicalHeaders(request, claim.signedHeaders()) + "\n"
                 + claim.signedHeaders() + "\n" + claim.payload();
         // Some clients sign the path as they send it. Both spellings name the same key.
@@ -98,17 +100,27 @@ final class Signature {
                 return signature;
             }
         }
+        // Amazon reads '+' in a path as a space. The signature tells if the client means that.
+        signature.request = request.at(Request.decodeForm(request.rawPath()));
+        String spaced = Request.encode(signature.request.path(), true);
+        if (signature.accept("", sha256(request.method() + "\n" + spaced + rest), claim.signature())) {
+            return signature;
+        }
         throw Code.SIGNATURE_DOES_NOT_MATCH.because(
                 "The signature is wrong: check the secret key, and that no proxy changes the path or the Host header");
     }
 
     private static Claim claim(Request request, Instant now) throws S3Exception {
+        if (request.method().equals("OPTIONS")) {
+            throw Code.ACCESS_DENIED.because("CORS is not supported: let a proxy serve the page and this endpoint"
+                    + " under one origin, or send the request from your server");
+        }
         String authorization = request.header("authorization");
         boolean isPresigned = request.query().containsKey("X-Amz-Algorithm");
         if (authorization != null && isPresigned) {
             throw Code.INVALID_ARGUMENT.because("The request has two signatures: send the header or the parameters");
         }
-        if (authorization != null && authorization.startsWith(ALGORITHM + " ")) {
+        if (authorization != null && authorization.regionMatches(true, 0, ALGORITHM + " ", 0, ALGORITHM.length() + 1)) {
             return fromHeader(request, authorization.substring(ALGORITHM.length()), now);
         }
         if (request.parameter("X-Amz-Algorithm").equals(ALGORITHM)) {
@@ -116,9 +128,16 @@ final class Signature {
         }
         if (authorization != null || isPresigned || request.query().containsKey("AWSAccessKeyId")) {
             throw Code.INVALID_REQUEST.because(
-                    "The authorization mechanism is not supported: use signature version 4 (" + ALGORITHM + ")");
+                    "The authorization mechanism is not supported: use signature version 4 (" + ALGORITHM
+                            + "), such as Config(signature_version='s3v4') in boto3, or 'signature_v2 = False' in s3cmd");
         }
-        throw Code.ACCESS_DENIED.because("The request has no signature: sign it with a key of this node");
+        String type = request.headers().getOrDefault("content-type", "").toLowerCase(Locale.ROOT);
+        if (request.method().equals("POST") && type.startsWith("multipart/form-data")) {
+            throw Code.ACCESS_DENIED.because("Browser forms are not supported: upload to a presigned PUT URL, such as"
+                    + " that of generate_presigned_url('put_object') with signature_version='s3v4' in boto3");
+        }
+        throw Code.ACCESS_DENIED.because("There is no anonymous access: give the client a key of this node, such as in"
+                + " AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY and without --no-sign-request, or use a presigned URL");
     }
 
     private static Claim fromHeader(Request request, String text, Instant now) throws S3Exception {
@@ -208,6 +227,11 @@ final class Signature {
             text.append(name).append(':').append(value).append('\n');
         }
         return text.toString();
+    }
+
+    /** The request, with the path that was signed. */
+    Request request() {
+        return request;
     }
 
     AccessKey key() {

@@ -26,7 +26,6 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +38,8 @@ import org.jspecify.annotations.Nullable;
 final class Uploads {
     private static final long MIN_PART_BYTES = 5 << 20;
     private static final int COPY_BYTES = 1 << 20;
+    /** The attribute of an open upload with the algorithm that each part must use. */
+    private static final String PART_CHECKSUM = "s3.checksum";
 
     private final FileReplication files;
     private final Namespace namespace;
@@ -67,10 +68,13 @@ final class Uploads {
         ObjectName object = ObjectName.of(request);
         namespace.replaceable(request, object.newPath());
         String algorithm = request.header("x-amz-checksum-algorithm");
+        Map<String, String> attributes =
+                new HashMap<>(Metadata.of(request).attributes().asMap());
+        // As at Amazon, only a composite checksum needs one of each part. CRC64NVME is never composite.
         if (algorithm != null
-                && Checksum.OF_AMAZON.stream().noneMatch(each -> each.name().equalsIgnoreCase(algorithm))) {
-            throw Code.NOT_IMPLEMENTED.because(
-                    "The checksum " + quote(algorithm) + " is not supported: use one of " + Checksum.OF_AMAZON);
+                && Checksum.named(algorithm) != Checksum.CRC64NVME
+                && !"FULL_OBJECT".equalsIgnoreCase(request.header("x-amz-checksum-type"))) {
+            attributes.put(PART_CHECKSUM, algorithm);
         }
         HexFormat hex = HexFormat.of();
         Upload upload = new Upload(object, hex.toHexDigits(clock.millis()) + hex.toHexDigits(random.nextLong()));
@@ -79,14 +83,8 @@ final class Uploads {
             reply.with("x-amz-checksum-algorithm", algorithm);
         }
         try (FileChange change = files.change()) {
-            putEmpty(change, upload.open(), Metadata.of(request).attributes());
+            Namespace.putEmpty(change, upload.open(), Attributes.of(attributes));
             return change.commitAsync().thenApply(done -> reply);
-        }
-    }
-
-    private static void putEmpty(FileChange change, FilePath path, Attributes attributes) throws StorageException {
-        try (FileChange.NewFile file = change.create(path, 0)) {
-            file.finish(attributes);
         }
     }
 
@@ -114,6 +112,10 @@ final class Uploads {
     }
 
     CompletableFuture<Reply> putPart(Request request, Body body) throws S3Exception, StorageException {
+        String announced = requireOpen(Upload.of(request)).attributes().asMap().get(PART_CHECKSUM);
+        if (announced != null && !body.checksums().containsKey(Checksum.named(announced))) {
+            throw Checksum.named(announced).notSent();
+        }
         return commitPart(request, body).thenApply(part -> Reply.empty(200).with(body));
     }
 
@@ -132,10 +134,10 @@ final class Uploads {
         }
     }
 
-    CompletableFuture<Reply> copyPart(Request request, BooleanSupplier isAbandoned) throws S3Exception {
+    CompletableFuture<Reply> copyPart(Request request, Operations.Caller caller) throws S3Exception {
         FilePath path = target(request);
         String header = request.header(Operation.COPY_SOURCE + "-range");
-        return reads.whenLocal(ObjectName.sourceOf(request), workers.copying, isAbandoned, source -> {
+        return reads.whenLocal(ObjectName.sourceOf(request), workers.copying, caller, source -> {
             ObjectReads.requireCopyable(request, source);
             Range range =
                     header == null ? new Range(0, source.sizeBytes()) : Range.parseExactly(header, source.sizeBytes());
@@ -148,6 +150,7 @@ final class Uploads {
                 body.streamTo(path, range.sizeBytes());
                 read(file, range, bytes -> body.write(List.of(bytes)));
                 body.finish();
+                caller.requireAllowed();
                 return commitPart(request, body)
                         .thenApply(part -> ObjectWrites.copied("CopyPartResult", body.etag(), part));
             }
@@ -167,17 +170,17 @@ final class Uploads {
         }
     }
 
-    CompletableFuture<Reply> complete(Request request, Body body) throws S3Exception {
+    CompletableFuture<Reply> complete(Request request, Body body, Operations.Caller caller) throws S3Exception {
         Upload upload = Upload.of(request);
         SortedMap<Long, XmlElement> listed = listedParts(body);
         String etag = etagOf(listed.values());
         Reply reply = Reply.of(describe("CompleteMultipartUploadResult", upload.object())
-                .add("Location", Request.encode(request.path(), true))
+                .add("Location", request.rawPath())
                 .add("ETag", '"' + etag + '"'));
         return namespace
                 .untilDecided(
                         workers.copying,
-                        () -> Workers.now(() -> assemble(request, upload, listed, etag))
+                        () -> Workers.now(() -> assemble(request, upload, listed, etag, caller))
                                 .thenApply(entry -> reply)
                                 .exceptionallyCompose(failure -> Workers.now(() -> {
                                     if (files.get(upload.open()) != null
@@ -209,6 +212,11 @@ final class Uploads {
                 throw Code.INVALID_PART_ORDER.because(
                         "Part " + number + " follows part " + parts.lastKey() + ": list the parts in ascending order");
             }
+            for (XmlElement field : part.children()) {
+                if (field.name().startsWith("Checksum") && !field.text().isBlank()) {
+                    Checksum unused = Checksum.named(field.name().substring("Checksum".length()));
+                }
+            }
             parts.put(number, part);
         }
         if (parts.isEmpty()) {
@@ -231,7 +239,7 @@ final class Uploads {
     }
 
     private CompletableFuture<FileEntry> assemble(
-            Request request, Upload upload, SortedMap<Long, XmlElement> listed, String etag)
+            Request request, Upload upload, SortedMap<Long, XmlElement> listed, String etag, Operations.Caller caller)
             throws S3Exception, IOException, StorageException, InterruptedException {
         FileEntry open = requireOpen(upload);
         FilePath path = upload.object().newPath();
@@ -248,12 +256,14 @@ final class Uploads {
             verifyChecksums(request, parts);
             // Looked up again, because the concatenation can take minutes.
             FileEntry present = namespace.replaceable(request, path);
-            change.attributes(path, Metadata.of(open).attributes(ETag.of(etag, sizeBytes), present, clock.instant()));
-            putEmpty(
+            change.attributes(
+                    path, Metadata.of(open).attributes(ETag.of(etag, sizeBytes), null, present, clock.instant()));
+            Namespace.putEmpty(
                     change,
                     upload.completed(),
                     Attributes.of(Map.of(ETag.ATTRIBUTE, ETag.of(etag, 0).stored())));
             change.delete(open.path()).expect(open.path(), open);
+            caller.requireAllowed();
             return Namespace.commit(change, request, path, present);
         }
     }
@@ -380,6 +390,7 @@ final class Uploads {
         String names = Upload.OPEN + Upload.namePrefix(bucket, prefix);
         List<String> commonPrefixes = new ArrayList<>();
         boolean isTruncated = false;
+        int chars = 0;
         for (int count = 0; count <= limit; count++) {
             // In the order of the paths, '.' follows the uploads of a key, and 'g' those of all keys that begin with
             // it.
@@ -389,12 +400,13 @@ final class Uploads {
                     : Upload.namePrefix(bucket, keyMarker) + (idMarker.isEmpty() ? "." : "-" + idMarker);
             List<FileEntry> next = files.list(names, "", Upload.OPEN + after, 1);
             Upload upload = next.isEmpty() ? null : Upload.of(next.get(0).path());
-            if (upload == null || count == limit) {
+            if (upload == null || count == limit || chars >= Namespace.MAX_PAGE_CHARS) {
                 isTruncated = upload != null && limit > 0;
                 break;
             }
             String common = Namespace.commonPrefix(upload.object().key(), prefix, delimiter);
             keyMarker = common == null ? upload.object().key() : common;
+            chars += keyMarker.length();
             idMarker = common == null ? upload.id() : "";
             if (common == null) {
                 xml.begin("Upload")

@@ -2,20 +2,28 @@ package io.filereplication.s3;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.List;
 import java.util.Locale;
 
 /** Writes the XML of a reply. Every value is escaped. Not thread-safe. */
 final class Xml {
+    static final String OWNER = "file-replication";
     static final String DECLARATION = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-    private static final DateTimeFormatter SECOND =
-            DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss.", Locale.ROOT).withZone(ZoneOffset.UTC);
-    private static final String OWNER = "file-replication";
+    private static final DateTimeFormatter SECOND = DateTimeFormatter.ofPattern(
+                    "uuuu-MM-dd'T'HH:mm:ss'.000Z'", Locale.ROOT)
+            .withZone(ZoneOffset.UTC);
+    private static final int PIECE_CHARS = 16 * 1024;
+
+    /** The beginning of the document. One large text would need several times the memory, to grow and to be encoded. */
+    private final List<byte[]> pieces = new ArrayList<>();
 
     private final StringBuilder text = new StringBuilder(DECLARATION);
     private final Deque<String> open = new ArrayDeque<>();
@@ -35,8 +43,19 @@ final class Xml {
         return this;
     }
 
+    /** @param attributes constant text, which is not escaped */
+    Xml begin(String name, String attributes) {
+        text.append('<').append(name).append(' ').append(attributes).append('>');
+        open.push(name);
+        return this;
+    }
+
     Xml end() {
         text.append("</").append(open.pop()).append('>');
+        if (text.length() >= PIECE_CHARS || open.isEmpty()) {
+            pieces.add(text.toString().getBytes(UTF_8));
+            text.setLength(0);
+        }
         return this;
     }
 
@@ -50,15 +69,13 @@ final class Xml {
         return end();
     }
 
-    /** Formats each second once, because neighbours in a listing were often written together. */
+    /** Writes whole seconds, as in the header Last-Modified. Formats each second once, because neighbours in a listing were often written together. */
     private void append(Instant time) {
         if (second.isEmpty() || time.getEpochSecond() != epochSecond) {
             epochSecond = time.getEpochSecond();
             second = SECOND.format(time);
         }
-        int millis = time.getNano() / 1_000_000;
-        text.append(second).append(millis / 100).append(millis / 10 % 10).append(millis % 10);
-        text.append('Z');
+        text.append(second);
     }
 
     private void appendEscaped(String plain) {
@@ -91,6 +108,9 @@ final class Xml {
         while (!open.isEmpty()) {
             end();
         }
-        return text.toString().getBytes(UTF_8);
+        ByteBuffer all = ByteBuffer.allocate(
+                pieces.stream().mapToInt(piece -> piece.length).sum());
+        pieces.forEach(all::put);
+        return all.array();
     }
 }

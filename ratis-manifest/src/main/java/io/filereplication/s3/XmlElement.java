@@ -15,17 +15,26 @@ import javax.xml.stream.XMLStreamConstants;
 import javax.xml.stream.XMLStreamException;
 import javax.xml.stream.XMLStreamReader;
 
-/** An element of the XML in a request. Names have no namespace, and the text is exactly as it was sent. */
+/** An element of the XML in a request. Names have no namespace, and only an element without children has a text, exactly as it was sent. */
 record XmlElement(String name, String text, List<XmlElement> children) {
     private static final int MAX_DEPTH = 8;
     /** Enough for 10,000 parts with all their fields. */
     private static final int MAX_ELEMENTS = 100_000;
+
+    /** Enough for the longest path. */
+    private static final int MAX_TEXT_CHARS = 4_096;
+
+    private static final int MAX_ATTRIBUTES = 16;
 
     /** Parses a UTF-8 document whose root has the name {@code root}. Rejects a DTD, and thereby all entities of its own. */
     static XmlElement parse(ByteBuffer bytes, String root) throws S3Exception {
         XMLInputFactory factory = XMLInputFactory.newDefaultFactory();
         factory.setProperty(XMLInputFactory.SUPPORT_DTD, false);
         factory.setProperty(XMLInputFactory.IS_SUPPORTING_EXTERNAL_ENTITIES, false);
+        // The parser's time for namespaces grows with the square of their number. This way they count as attributes.
+        factory.setProperty(XMLInputFactory.IS_NAMESPACE_AWARE, false);
+        factory.setProperty(
+                "http://www.oracle.com/xml/jaxp/properties/elementAttributeLimit", String.valueOf(MAX_ATTRIBUTES));
         try {
             // The JDK's parser prints some errors of encodings and DTDs to the standard error, so it never sees either.
             String text = UTF_8.newDecoder().decode(bytes).toString();
@@ -44,7 +53,9 @@ record XmlElement(String name, String text, List<XmlElement> children) {
             }
             return element;
         } catch (CharacterCodingException | XMLStreamException e) {
-            throw malformed("it is not well-formed UTF-8 XML", root);
+            throw malformed(
+                    "it is not well-formed UTF-8 XML with at most " + MAX_ATTRIBUTES + " attributes in an element",
+                    root);
         }
     }
 
@@ -53,17 +64,20 @@ record XmlElement(String name, String text, List<XmlElement> children) {
         if (depth > MAX_DEPTH || count.incrementAndGet() > MAX_ELEMENTS) {
             throw malformed("it has more than " + MAX_DEPTH + " levels or " + MAX_ELEMENTS + " elements", root);
         }
-        String name = reader.getLocalName();
+        String name = reader.getLocalName().substring(reader.getLocalName().indexOf(':') + 1);
         StringBuilder text = new StringBuilder();
         List<XmlElement> children = new ArrayList<>();
         for (int event = reader.next(); event != XMLStreamConstants.END_ELEMENT; event = reader.next()) {
             if (event == XMLStreamConstants.START_ELEMENT) {
                 children.add(read(reader, depth + 1, count, root));
-            } else if (event != XMLStreamConstants.COMMENT && reader.hasText()) {
+            } else if (event != XMLStreamConstants.COMMENT && reader.hasText() && text.length() <= MAX_TEXT_CHARS) {
                 text.append(reader.getText());
             }
         }
-        return new XmlElement(name, text.toString(), List.copyOf(children));
+        if (children.isEmpty() && text.length() > MAX_TEXT_CHARS) {
+            throw malformed(quote(name) + " has more than " + MAX_TEXT_CHARS + " characters", root);
+        }
+        return new XmlElement(name, children.isEmpty() ? text.toString() : "", List.copyOf(children));
     }
 
     static S3Exception malformed(String why, String root) {

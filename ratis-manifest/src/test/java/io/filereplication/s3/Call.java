@@ -80,7 +80,7 @@ public final class Call {
         this.target = target;
     }
 
-    Call header(String name, String value) {
+    public Call header(String name, String value) {
         headers.put(name, value);
         return this;
     }
@@ -116,7 +116,7 @@ public final class Call {
     /** Returns the request as it is sent. */
     String text() throws Exception {
         String payload = form == Form.SHA256 ? hash("SHA-256", body) : form.text;
-        headers.put("host", "localhost");
+        headers.putIfAbsent("host", "localhost");
         if (form != Form.PRESIGNED) {
             headers.put("x-amz-date", time);
             headers.put("x-amz-content-sha256", payload);
@@ -138,7 +138,7 @@ public final class Call {
         query.replaceAll(parameter -> parameter.contains("=") ? parameter : parameter + "=");
         query.sort(Comparator.comparing(parameter -> parameter.substring(0, parameter.indexOf('='))));
         String lines = headers.entrySet().stream()
-                .map(each -> each.getKey() + ":" + each.getValue() + "\n")
+                .map(each -> each.getKey() + ":" + each.getValue().replaceAll(" +", " ") + "\n")
                 .collect(Collectors.joining());
         String signature = sign(
                 "",

@@ -4,20 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
-import java.io.InputStream;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.KeyStore;
-import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ConnectionsTest extends WithEndpoint {
     private static final Path TLS = Path.of("src", "test", "resources", "tls");
@@ -133,6 +134,9 @@ class ConnectionsTest extends WithEndpoint {
                     .send(text -> text.replace("content-length:13", framing));
 
             assertThat(response.status()).as(framing).isBetween(400, 411);
+            if (framing.contains("chunked\r\ncontent-length")) {
+                assertThat(response.body()).as("our own check").contains("either Content-Length");
+            }
             assertThat(response.headers()).as(framing).containsEntry("connection", "close");
         }
         assertThat(send("GET", "/sales/a").body()).isEqualTo("old");
@@ -156,15 +160,14 @@ class ConnectionsTest extends WithEndpoint {
                 .isEqualTo("400 InvalidRequest");
     }
 
-    @Test
-    void servesHttps() throws Exception {
-        restart(builder -> builder.setTls(TLS.resolve("key.pem"), TLS.resolve("certificate.pem")));
+    @ParameterizedTest
+    @ValueSource(strings = {"key.pem", "ec-key.pem", "rsa-key-and-certificate.pem", "ed25519-key-and-certificate.pem"})
+    void servesHttps(String key) throws Exception {
+        Path certificate = TLS.resolve(key.contains("certificate") ? key : "certificate.pem");
+        restart(builder -> builder.setTls(TLS.resolve(key), certificate));
         KeyStore trusted = KeyStore.getInstance("PKCS12");
         trusted.load(null, null);
-        try (InputStream in = Files.newInputStream(TLS.resolve("certificate.pem"))) {
-            trusted.setCertificateEntry(
-                    "node", CertificateFactory.getInstance("X.509").generateCertificate(in));
-        }
+        trusted.setCertificateEntry("node", PemFiles.chain(certificate).get(0));
         TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
         trust.init(trusted);
         SSLContext context = SSLContext.getInstance("TLS");
@@ -212,8 +215,14 @@ class ConnectionsTest extends WithEndpoint {
     @Test
     void aRemovedKeyStopsWorkingAndAnInvalidFileChangesNothing() throws Exception {
         KeysFile keys = new KeysFile(s3.keys);
-        for (String wrong :
-                List.of("acess = read", "access = readonly", "buckets =", Fixture.SECRET, Fixture.profile("new", ""))) {
+        for (String wrong : List.of(
+                "acess = read",
+                "access = readonly",
+                "buckets =",
+                "buckets = logs-*",
+                "buckets = # none",
+                Fixture.SECRET,
+                Fixture.profile("new", ""))) {
             Files.writeString(s3.keys, Fixture.profile("new", wrong));
             assertThatThrownBy(() -> new KeysFile(s3.keys))
                     .hasMessageContaining("Line ")
@@ -221,9 +230,166 @@ class ConnectionsTest extends WithEndpoint {
             keys.reload();
             keys.reload();
             assertThat(keys.get("owner")).isNotNull();
+            assertThat(keys.problem().orElseThrow())
+                    .contains("old keys", "Line ")
+                    .doesNotContain(directory.toString());
         }
         Files.writeString(s3.keys, Fixture.profile("new", ""));
+        keys.reload();
+        keys.reload();
 
+        assertThat(keys.problem()).isEmpty();
         eventually(() -> send("GET", "/").outcome().equals("403 InvalidAccessKeyId"));
+    }
+
+    @Test
+    void readsQuotesCommentsAndListsOfKeysAsMeant() throws Exception {
+        Files.writeString(s3.keys, """
+                [a] # quoted
+                aws_access_key_id = "a" ; id
+                aws_secret_access_key = '0123456789 #abcdef' # secret
+                access = write # all
+                buckets = *
+                [b]
+                aws_access_key_id = b
+                aws_secret_access_key = 0123456789#abcdef # secret
+                buckets = "sales" stock, spare # old
+                """);
+        eventually(() -> send("GET", "/").status() == 403);
+
+        assertThat(s3.call("PUT", "/sales/a")
+                        .key("a", "0123456789 #abcdef")
+                        .send()
+                        .status())
+                .isEqualTo(200);
+        assertThat(s3.call("PUT", "/sales/a")
+                        .key("b", "0123456789#abcdef")
+                        .send()
+                        .status())
+                .isEqualTo(200);
+        assertThat(List.of("stock", "spare", "old"))
+                .filteredOn(new KeysFile(s3.keys).get("b")::mayRead)
+                .containsExactly("stock", "spare");
+        assertThatThrownBy(() -> KeysFile.parse(Fixture.profile("a", "buckets = a*"), "keys"))
+                .hasMessageStartingWith("Line 4 ");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"removed", "restricted", "other secret"})
+    void aRevokedKeyCommitsNoUnfinishedRequest(String how) throws Exception {
+        put("/sales/source", "1");
+        CompletableFuture<Void> arrival = new CompletableFuture<>();
+        s3.absent.put("sales/source", arrival);
+        String text = s3.call("PUT", "/sales/a").body("12").text();
+        try (Call.Wire put = new Call.Wire(s3.endpoint.address()).write(text.substring(0, text.length() - 1));
+                Call.Wire copy = new Call.Wire(s3.endpoint.address())
+                        .write(s3.call("PUT", "/sales/b")
+                                .header("x-amz-copy-source", "sales/source")
+                                .text())) {
+            eventually(() -> s3.openChanges.get() == 1 && arrival.getNumberOfDependents() > 0);
+            Files.writeString(
+                    s3.keys,
+                    switch (how) {
+                        case "removed" -> "";
+                        case "restricted" -> Fixture.profile("owner", "access = read");
+                        default -> Fixture.profile("owner", "").replace(Fixture.SECRET, Fixture.SECRET + "2");
+                    });
+            eventually(() -> send("DELETE", "/sales/none").status() == 403);
+            arrival.complete(null);
+
+            assertThat(put.write("2").read(true).status()).isEqualTo(403);
+            Call.Response copied = copy.read(true);
+            assertThat(copied.status() == 200 ? copy.readChunks() : copied.body())
+                    .contains("<Error>");
+        }
+        assertThat(s3.paths("sales/")).containsExactly("sales/source");
+    }
+
+    @Test
+    void unfinishedRequestsTakeNothingFromListingsAndDeletes() throws Exception {
+        for (int i = 0; i < 100; i++) {
+            s3.write("sales/" + i, "");
+        }
+        String put = s3.call("PUT", "/sales/new")
+                .header("if-none-match", "*")
+                .body("x".repeat(1 << 20))
+                .text();
+        String large = s3.call("POST", "/sales?delete")
+                .body(" ".repeat(Body.MAX_DOCUMENT_BYTES))
+                .text();
+        List<Call.Wire> stalled = new ArrayList<>();
+        try {
+            for (int i = 0; i < 44; i++) {
+                String text = i < 40 ? put.substring(0, 2_000) : large.substring(0, large.length() - 1);
+                stalled.add(new Call.Wire(s3.endpoint.address()).write(text));
+            }
+            // The others have filled the memory when puts use the disk, and a delete is rejected.
+            eventually(() -> s3.openChanges.get() >= 8 && s3.replies.contains("DeleteObjects 503"));
+
+            assertThat(send("GET", "/sales").all("Key")).hasSize(100);
+            String objects = "<Object><Key>none</Key></Object>".repeat(1_000);
+            assertThat(s3.call("POST", "/sales?delete")
+                            .body("<Delete>" + objects + "</Delete>")
+                            .send()
+                            .outcome())
+                    .isEqualTo("200");
+        } finally {
+            for (Call.Wire wire : stalled) {
+                wire.close();
+            }
+        }
+    }
+
+    @Test
+    void aDocumentDisplacesOnlyThoseOfSlowClients() {
+        List<String> displaced = new ArrayList<>();
+        class Client implements Documents.Holder {
+            private final String name;
+
+            Client(String name) {
+                this.name = name;
+            }
+
+            @Override
+            public boolean isDisplaceable() {
+                return !name.equals("working");
+            }
+
+            @Override
+            public void displace() {
+                displaced.add(name);
+            }
+        }
+        Documents documents = new Documents(10, () -> s3.now);
+        assertThat(documents.tryHold(new Client("working"), 5, false)).isTrue();
+        assertThat(documents.tryHold(new Client("large"), 5, false)).isTrue();
+
+        assertThat(documents.tryHold(new Client("equal"), 5, false)).isFalse();
+        assertThat(documents.tryHold(new Client("small"), 4, false)).isTrue();
+        s3.now = s3.now.plusSeconds(2);
+        assertThat(documents.tryHold(new Client("later"), 5, false)).isTrue();
+        assertThat(displaced).containsExactly("large", "small");
+    }
+
+    @Test
+    void aClientHasTimeToReadWhatTheSocketsHaveBuffered() throws Exception {
+        restart(builder -> builder.setLimits(Duration.ofMillis(10), 30, 100));
+        int bytes = 24 << 20;
+        s3.write("sales/a", "x".repeat(bytes));
+        String get = s3.call("GET", "/sales/a").text();
+        // On a busy machine, even the head of the request can be late.
+        eventually(() -> {
+            try (Call.Wire slow = new Call.Wire(s3.endpoint.address()).write(get)) {
+                assertThat(slow.read(false).status()).isEqualTo(200);
+                for (int timeouts = 0; timeouts < 3; timeouts++) {
+                    try (Call.Wire idle = new Call.Wire(s3.endpoint.address())) {
+                        assertThat(idle.drain()).isZero();
+                    }
+                }
+                return slow.drain() == bytes;
+            } catch (IOException e) {
+                return false;
+            }
+        });
     }
 }

@@ -1,12 +1,18 @@
 package io.filereplication.s3;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import java.io.InputStream;
+import java.nio.channels.Channels;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -20,6 +26,8 @@ import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -82,6 +90,7 @@ class ObjectsTest extends WithEndpoint {
         assertThat(send("DELETE", "/stock").status()).isEqualTo(204);
         assertThat(send("GET", "/stock/a").body()).isEqualTo("late");
         send("DELETE", "/stock/a");
+        assertThat(send("DELETE", "/stock").status()).isEqualTo(204);
         assertThat(send("HEAD", "/stock").status()).isEqualTo(404);
     }
 
@@ -135,13 +144,184 @@ class ObjectsTest extends WithEndpoint {
     }
 
     @Test
-    void writesTimesWithThreeDigitsOfMilliseconds() {
-        Xml xml = new Xml("R");
-        List<String> times =
-                List.of("1970-01-01T00:00:00.007Z", "1970-01-01T00:00:00.120Z", "2026-12-26T09:05:01.000Z");
-        times.forEach(time -> xml.add("T", Instant.parse(time)));
+    void timesAreTheSameInEveryReply() throws Exception {
+        put("/sales/a", "same");
+        put("/sales/b", "same");
+        s3.now = Instant.parse("2100-01-02T03:04:05.678Z");
 
-        assertThat(new String(xml.toBytes(), UTF_8)).contains("<T>" + String.join("</T><T>", times) + "</T>");
+        assertThat(copy("/sales/a", "sales/b").first("LastModified")).isEqualTo("2100-01-02T03:04:05.000Z");
+        assertThat(send("GET", "/sales").first("LastModified")).isEqualTo("2100-01-02T03:04:05.000Z");
+        assertThat(send("HEAD", "/sales/a").headers()).containsEntry("last-modified", "Sat, 02 Jan 2100 03:04:05 GMT");
+    }
+
+    private Call.Response copy(String target, String source) throws Exception {
+        return s3.call("PUT", target).header("x-amz-copy-source", source).send();
+    }
+
+    /** Registers a file as if it had been created in 1970. */
+    private FileEntry restoreOld(String path) throws Exception {
+        Lsn lsn = new Lsn(1, 0);
+        FileEntry old = new FileEntry(
+                FilePath.of(path), Sha256.OF_EMPTY, 0, NodeId.of("n"), Instant.EPOCH, Attributes.NONE, lsn, lsn);
+        try (FileChange change = s3.change()) {
+            return change.restore(old, Channels.newChannel(InputStream.nullInputStream()))
+                    .commit()
+                    .get(0);
+        }
+    }
+
+    private Instant lastModified(String target) throws Exception {
+        return Conditions.parseDate(send("HEAD", target).headers().get("last-modified"));
+    }
+
+    @Test
+    void lastModifiedDoesNotGoBackOnceS3IsUsedAndTheCreationTimeStays() throws Exception {
+        s3.delete(FilePath.of(".s3-markers/sales/_"));
+        FileEntry next = restoreOld("shop/next");
+        assertThat(next.attributes()).as("before S3 is used").isEqualTo(Attributes.NONE);
+        s3.write("shop/live", "new");
+        Instant seen = lastModified("/shop/live");
+        eventually(() -> !s3.paths(FilePath.HIDDEN_PREFIX).isEmpty());
+
+        s3.delete(FilePath.of("shop/live"));
+        try (FileChange change = s3.change()) {
+            assertThat(change.move(next, FilePath.of("shop/live"))
+                            .commit()
+                            .get(0)
+                            .createdAt())
+                    .isEqualTo(Instant.EPOCH);
+        }
+        assertThat(lastModified("/shop/live")).isAfterOrEqualTo(seen);
+
+        s3.write("shop/live", "newer");
+        assertThat(restoreOld("shop/live").createdAt()).isEqualTo(Instant.EPOCH);
+        assertThat(lastModified("/shop/live")).isAfterOrEqualTo(seen);
+    }
+
+    @Test
+    void lastModifiedDoesNotGoBackAfterANodeWithAFastClock() throws Exception {
+        s3.now = s3.now.plus(Duration.ofDays(1));
+        put("/sales/a", "one");
+        put("/sales/a", "one");
+        Instant seen = lastModified("/sales/a");
+
+        for (String content : List.of("one", "two")) {
+            s3.write("sales/a", content);
+            assertThat(lastModified("/sales/a")).isEqualTo(seen);
+        }
+    }
+
+    @Test
+    void eachDoorKeepsTheAttributesOfTheOther() throws Exception {
+        Path file = Files.writeString(directory.resolve("one"), "one");
+        s3.call("PUT", "/sales/a")
+                .header("content-type", "text/csv")
+                .body("one")
+                .send();
+        s3.put(FilePath.of("sales/a"), file, Attributes.of(Map.of("tier", "hot")));
+        assertThat(send("HEAD", "/sales/a").headers())
+                .containsEntry("content-type", "text/csv")
+                .containsEntry("etag", '"' + Call.hash("MD5", "one") + '"');
+
+        copy("/sales/b", "sales/a");
+        s3.call("PUT", "/sales/a")
+                .header("x-amz-copy-source", "sales/a")
+                .header("x-amz-metadata-directive", "REPLACE")
+                .send();
+        put("/sales/b", "two");
+        assertThat(s3.list("sales/", null, 9))
+                .map(entry -> entry.attributes().asMap().get("tier"))
+                .containsExactly("hot", "hot");
+
+        Map<String, String> full = new HashMap<>();
+        "abcdefghijklmnop".chars().forEach(c -> full.put(Character.toString(c), ""));
+        s3.put(FilePath.of("sales/full"), file, Attributes.of(full));
+        assertThat(copy("/sales/c", "sales/full").outcome()).isEqualTo("400 MetadataTooLarge");
+        assertThatThrownBy(() -> s3.put(FilePath.of("sales/a"), file, Attributes.of(full)))
+                .hasMessageContaining("S3 metadata");
+    }
+
+    @Test
+    void aFileWithoutAContentTypeGetsThatOfItsExtension() throws Exception {
+        for (String line :
+                List.of("a/index.HTML text/html", "a.css/b binary/octet-stream", "html binary/octet-stream")) {
+            String[] parts = line.split(" ", -1);
+            s3.write("sales/" + parts[0], "");
+            assertThat(send("GET", "/sales/" + parts[0]).headers())
+                    .containsEntry("content-type", parts[1])
+                    .containsEntry("x-content-type-options", "nosniff");
+        }
+    }
+
+    @Test
+    void aBucketOfFilesOutlivesItsLastObjectAndDeletesWorkOnAFullDisk() throws Exception {
+        for (String bucket : List.of("one", "many", "full")) {
+            s3.write(bucket + "/a", "");
+        }
+        send("DELETE", "/one/a");
+        s3.call("POST", "/many?delete")
+                .body("<Delete><Object><Key>a</Key></Object></Delete>")
+                .send();
+        s3.diskFailure = new StorageException(StorageException.Kind.NO_ROOM, "full");
+
+        assertThat(send("DELETE", "/full/a").status()).isEqualTo(204);
+        assertThat(send("GET", "/").all("Name")).containsExactly("many", "one", "sales");
+        assertThat(send("DELETE", "/one").status()).isEqualTo(204);
+    }
+
+    @Test
+    void aPlusIsASpaceInTheSourceOfACopyAndInAPathThatIsSignedSo() throws Exception {
+        put("/sales/a%20b", "space");
+        put("/sales/a%2Bb", "plus");
+
+        for (Map.Entry<String, String> each :
+                Map.of("a+b", "space", "a%2Bb", "plus").entrySet()) {
+            copy("/sales/c", "sales/" + each.getKey());
+            assertThat(send("GET", "/sales/c").body()).isEqualTo(each.getValue());
+        }
+        assertThat(s3.call("GET", "/sales/a%20b")
+                        .send(text -> text.replace("a%20b", "a+b"))
+                        .body())
+                .isEqualTo("space");
+        assertThat(s3.call("GET", "/sales/a%2Bb")
+                        .send(text -> text.replace("a%2Bb", "a+b"))
+                        .body())
+                .isEqualTo("plus");
+    }
+
+    @Test
+    void rejectsXmlThatWouldCostFarMoreThanItsSize() throws Exception {
+        String object = "<Object><Key>a</Key></Object>";
+        String namespaces =
+                IntStream.range(0, 17).mapToObj(i -> " xmlns:n" + i + "='x'").collect(Collectors.joining());
+        Map<String, String> outcomes = Map.of(
+                "<Delete" + namespaces + ">" + object + "</Delete>", "400 MalformedXML",
+                "<Delete><Object><Key>" + "\"".repeat(5_000) + "</Key></Object></Delete>", "400 MalformedXML",
+                "<Delete>" + object.replace("a<", "\"".repeat(4_000) + "<").repeat(300) + "</Delete>",
+                        "400 KeyTooLongError",
+                "<s:Delete xmlns:s='x'>" + " ".repeat(5_000) + "<s:Object><s:Key>a</s:Key></s:Object></s:Delete>",
+                        "200");
+        for (Map.Entry<String, String> each : outcomes.entrySet()) {
+            assertThat(s3.call("POST", "/sales?delete")
+                            .body(each.getKey())
+                            .send()
+                            .outcome())
+                    .isEqualTo(each.getValue());
+        }
+    }
+
+    @Test
+    void aPageOfVeryLongKeysEndsEarly() throws Exception {
+        for (int i = 100; i < 200; i++) {
+            s3.write("sales/" + i + ("/" + "k".repeat(249)).repeat(12), "");
+        }
+
+        Call.Response first = send("GET", "/sales?list-type=2");
+        Call.Response second =
+                send("GET", "/sales?list-type=2&continuation-token=" + first.first("NextContinuationToken"));
+
+        assertThat(first.all("Key").size() + second.all("Key").size()).isEqualTo(100);
+        assertThat(second.first("IsTruncated")).isEqualTo("false");
     }
 
     @Test
@@ -161,6 +341,10 @@ class ObjectsTest extends WithEndpoint {
                 "range|bytes=8-99|206 89",
                 "range|bytes=-3|206 789",
                 "range|bytes=7-|206 789",
+                "range|Bytes=, 0000000000000000000007-,|206 789",
+                "if-unmodified-since|Friday, 24-May-13 00:00:00 GMT|412 ",
+                "if-modified-since|Fri Jan  1 00:00:00 2100|304 ",
+                "if-modified-since|never|200 0",
                 "range|bytes=0-1,3-4|200 0123456789",
                 "range|bytes=10-|416 ",
                 "range|bytes=-0|416 ",

@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
 import java.util.Base64;
@@ -250,6 +251,166 @@ class RequestFormsTest extends WithEndpoint {
                             .send()
                             .outcome())
                     .isEqualTo(each.getValue());
+        }
+    }
+
+    private Call at(String host, String method, String target) {
+        return s3.call(method, target).header("host", host);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"%s.localhost:9000", "%s.s3.localhost", "%s.example.com", "%s.S3.Example.com.:80"})
+    void findsTheBucketInTheHostName(String form) throws Exception {
+        restart(builder -> builder.setDomains(List.of("example.com", "s3.example.com")));
+        s3.write("logs/x", "other");
+        String host = form.replace("%s", "new");
+
+        assertThat(at(host, "HEAD", "/").send().status()).isEqualTo(404);
+        assertThat(at(host, "PUT", "/").send().status()).isEqualTo(200);
+        assertThat(at(host, "PUT", "/logs/x")
+                        .form(Call.Form.PRESIGNED)
+                        .body("1")
+                        .send()
+                        .status())
+                .isEqualTo(200);
+        assertThat(at(host, "GET", "/").send().all("Key")).containsExactly("logs/x");
+        assertThat(at(host, "GET", "/stock/x")
+                        .key("clerk", Fixture.SECRET)
+                        .send()
+                        .status())
+                .isEqualTo(403);
+        assertThat(at(host, "DELETE", "/logs/x").send().status()).isEqualTo(204);
+        assertThat(s3.paths("new/")).isEmpty();
+        assertThat(send("GET", "/logs/x").body()).isEqualTo("other");
+    }
+
+    @Test
+    void otherHostNamesUseThePathAndTheirErrorsNameTheSetting() throws Exception {
+        restart(builder -> builder.setDomains(List.of("example.com", "sales.example.com")));
+        s3.write("logs/x", "1");
+        s3.write("127/x", "1");
+
+        for (String host :
+                List.of("sales.example.com", "none.localhost", "sales.other.org", "127.0.0.1:1", "[::1]:1")) {
+            assertThat(at(host, "GET", "/logs/x").send().body()).as(host).isEqualTo("1");
+            assertThat(at(host, "GET", "/logs/y").send().body().contains("node.s3.domains"))
+                    .as(host)
+                    .isEqualTo(host.endsWith("org"));
+        }
+        assertThat(at("new.other.org", "PUT", "/").send().body())
+                .contains("'other.org' to node.s3.domains", "path style");
+        assertThat(at("sales.other.org", "GET", "/sales/y").send().body()).doesNotContain("domains");
+        assertThat(at("sales.other.org", "GET", "/y")
+                        .key("owner", "wrong")
+                        .send()
+                        .body())
+                .doesNotContain("domains");
+        assertThatThrownBy(() -> new HostNames(List.of("http://example.com"))).hasMessageContaining("node.s3.domains");
+    }
+
+    @Test
+    void acceptsAnAbsoluteTargetIfItsHostIsSigned() throws Exception {
+        put("/sales/a", "1");
+        Call get = s3.call("GET", "/sales/a");
+
+        assertThat(get.send(text ->
+                                text.replace("GET /", "GET HTTP://localhost/").replace(":AWS4-HMAC", ":aws4-hmac"))
+                        .body())
+                .isEqualTo("1");
+        assertThat(get.send(text -> text.replace("GET /", "GET http://sales.localhost/"))
+                        .status())
+                .isEqualTo(403);
+        assertThat(get.send(text -> text.replace("host:", "host:a\r\nhost:")).status())
+                .isEqualTo(400);
+    }
+
+    @Test
+    void rejectsAChecksumThatIsAnnouncedAndNotSentOrUnknown() throws Exception {
+        for (String header : List.of("x-amz-sdk-checksum-algorithm", "x-amz-checksum-algorithm")) {
+            assertThat(put(Call.Form.SHA256).header(header, "CRC32").send().outcome())
+                    .isEqualTo("400 InvalidRequest");
+            assertThat(put(Call.Form.SHA256).header(header, "XXHASH3").send().status())
+                    .isEqualTo(501);
+        }
+        assertThat(put(Call.Form.SHA256)
+                        .header("x-amz-checksum-type", "x")
+                        .send()
+                        .status())
+                .isEqualTo(400);
+        assertThat(s3.call("PUT", "/sales/a")
+                        .form(Call.Form.UNSIGNED)
+                        .body("1\r\na\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n")
+                        .send(text -> text.replaceFirst("content-length:\\d+", "transfer-encoding:chunked"))
+                        .outcome())
+                .isEqualTo("400 InvalidRequest");
+        assertThat(s3.paths("sales/")).isEmpty();
+
+        for (Call.Form form : List.of(Call.Form.SHA256, Call.Form.UNSIGNED_CHUNKS_WITH_TRAILER)) {
+            assertThat(put(form)
+                            .header("x-amz-sdk-checksum-algorithm", "crc32")
+                            .checksum("x-amz-checksum-crc32", base64("cbf43926"))
+                            .send()
+                            .status())
+                    .isEqualTo(200);
+        }
+    }
+
+    @Test
+    void readsOfFeaturesThatWeLackGetTheRepliesOfAPrivateBucket() throws Exception {
+        put("/sales/a", "");
+        for (String line : List.of(
+                "?policy|404 NoSuchBucketPolicy",
+                "?tagging|404 NoSuchTagSet",
+                "?cors|404 NoSuchCORSConfiguration",
+                "?lifecycle|404 NoSuchLifecycleConfiguration",
+                "?encryption|404 ServerSideEncryptionConfigurationNotFoundError",
+                "?object-lock|404 ObjectLockConfigurationNotFoundError",
+                "?replication|404 ReplicationConfigurationNotFoundError",
+                "?notification|200",
+                "/a?retention|400 InvalidRequest",
+                "/a?versionId=3|400 InvalidArgument",
+                "/b?acl|404 NoSuchKey",
+                "2?acl|404 NoSuchBucket")) {
+            String[] parts = line.split("\\|", -1);
+            assertThat(send("GET", "/sales" + parts[0]).outcome()).isEqualTo(parts[1]);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"/sales?acl", "/sales/a?acl"})
+    void acceptsOnlyAclsThatOpenNothing(String target) throws Exception {
+        for (String acl : List.of("private", "bucket-owner-read", "bucket-owner-full-control", "public-read")) {
+            int status = acl.startsWith("public") ? 501 : 200;
+            assertThat(put(Call.Form.SHA256).header("x-amz-acl", acl).send().status())
+                    .isEqualTo(status);
+            assertThat(s3.call("PUT", target).header("x-amz-acl", acl).send().status())
+                    .isEqualTo(status);
+        }
+        Call.Response acl = send("GET", target);
+        assertThat(acl.all("Permission")).containsExactly("FULL_CONTROL");
+        assertThat(s3.call("PUT", target).body(acl.body()).send().status()).isEqualTo(200);
+        assertThat(s3.call("PUT", target)
+                        .body(acl.body()
+                                .replace("</Grant>", "</Grant><Grant><Grantee><URI>all</URI></Grantee></Grant>"))
+                        .send()
+                        .status())
+                .isEqualTo(501);
+        assertThat(send("GET", "/sales/a").body()).isEqualTo(BODY);
+    }
+
+    @Test
+    void errorsForOtherKindsOfAccessNameWhatWorks() throws Exception {
+        for (String line : List.of(
+                "GET /sales/a?AWSAccessKeyId=a&Signature=b|a:b|s3v4",
+                "GET /sales/a|authorization:AWS a:b|s3v4",
+                "POST /sales|content-type:multipart/form-data|presigned PUT",
+                "OPTIONS /sales/a|origin:a|CORS",
+                "GET /sales/a|a:b|AWS_ACCESS_KEY_ID")) {
+            String[] parts = line.split("\\|", -1);
+            assertThat(s3.call("GET", "/")
+                            .send(text -> parts[0] + " HTTP/1.1\r\nhost:a\r\n" + parts[1] + "\r\n\r\n")
+                            .body())
+                    .contains(parts[2]);
         }
     }
 }

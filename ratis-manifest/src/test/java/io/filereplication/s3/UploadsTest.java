@@ -244,4 +244,25 @@ class UploadsTest extends WithEndpoint {
                     .isEqualTo("a");
         }
     }
+
+    @Test
+    void eachPartNeedsTheAnnouncedChecksumAndCompleteKnowsEachOne() throws Exception {
+        String upload = "/sales/a?uploadId="
+                + s3.call("POST", "/sales/a?uploads")
+                        .header("x-amz-checksum-algorithm", "CRC32")
+                        .send()
+                        .first("UploadId");
+        Call first = s3.call("PUT", upload + "&partNumber=1").body("123456789");
+
+        assertThat(first.send().outcome()).isEqualTo("400 InvalidRequest");
+        String etag = first.header("x-amz-checksum-crc32", "y/Q5Jg==")
+                .send()
+                .headers()
+                .get("etag");
+        String part = "<Part><PartNumber>1</PartNumber><ETag>" + etag
+                + "</ETag><ChecksumCRC32>y/Q5Jg==</ChecksumCRC32></Part>";
+        assertThat(complete(upload, part.replace("CRC32", "XXHASH3")).send().status())
+                .isEqualTo(501);
+        assertThat(complete(upload, part).send().outcome()).isEqualTo("200");
+    }
 }

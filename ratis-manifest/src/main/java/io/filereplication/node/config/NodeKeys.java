@@ -23,6 +23,7 @@ public final class NodeKeys {
     public static final String TLS_TRUST = "node.tls.trust";
 
     public static final String S3 = "node.s3";
+    public static final String S3_DOMAINS = "node.s3.domains";
     public static final String S3_KEYS = "node.s3.keys";
     public static final String S3_TLS_KEY = "node.s3.tls.key";
     public static final String S3_TLS_CERTIFICATE = "node.s3.tls.certificate";
@@ -43,6 +44,7 @@ public final class NodeKeys {
             SOCKET,
             HTTP,
             S3,
+            S3_DOMAINS,
             S3_KEYS,
             S3_TLS_KEY,
             S3_TLS_CERTIFICATE,

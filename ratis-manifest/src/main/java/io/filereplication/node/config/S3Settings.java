@@ -6,8 +6,10 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.s3.S3Endpoint;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record S3Settings(
         InetSocketAddress address,
+        List<String> domains,
         Path keys,
         @Nullable Path tlsKey,
         @Nullable Path tlsCertificate,
@@ -46,7 +49,11 @@ public record S3Settings(
         }
         Path keys =
                 SettingText.path(home, NodeKeys.S3_KEYS, values.getOrDefault(NodeKeys.S3_KEYS, "s3-keys"), warnings);
-        return new S3Settings(address, keys, key, certificate, isInsecure);
+        String domains = values.getOrDefault(NodeKeys.S3_DOMAINS, "");
+        List<String> names = Stream.of(domains.split("[\\s,]+", -1))
+                .filter(name -> !name.isEmpty())
+                .toList();
+        return new S3Settings(address, names, keys, key, certificate, isInsecure);
     }
 
     private static @Nullable Path optionalPath(
@@ -57,7 +64,8 @@ public record S3Settings(
 
     /** Returns the builder of an endpoint with these settings. */
     public S3Endpoint.Builder newBuilder(FileReplication files) {
-        S3Endpoint.Builder builder = S3Endpoint.newBuilder(files, address, keys).setInsecure(isInsecure);
+        S3Endpoint.Builder builder =
+                S3Endpoint.newBuilder(files, address, keys).setDomains(domains).setInsecure(isInsecure);
         return tlsKey == null || tlsCertificate == null ? builder : builder.setTls(tlsKey, tlsCertificate);
     }
 }

@@ -321,9 +321,11 @@ class NodeSettingsTest {
         assertThat(NodeSettings.of(DIR, values()).s3()).isNull();
         assertThat(NodeSettings.of(DIR, values(NodeKeys.S3, NodeSettings.OFF)).s3())
                 .isNull();
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.S3, "127.0.0.1:9000")).s3())
+        assertThat(NodeSettings.of(DIR, values(NodeKeys.S3, "127.0.0.1:9000", NodeKeys.S3_DOMAINS, "a.test, b"))
+                        .s3())
                 .isEqualTo(new S3Settings(
                         new InetSocketAddress(InetAddress.getLoopbackAddress(), 9000),
+                        List.of("a.test", "b"),
                         DIR.resolve("s3-keys"),
                         null,
                         null,

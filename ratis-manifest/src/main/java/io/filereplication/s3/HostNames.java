@@ -1,0 +1,105 @@
+package io.filereplication.s3;
+
+import static io.filereplication.s3.S3Exception.quote;
+
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Finds the bucket in a request's host name, as in {@code sales.s3.example.com}. Thread-safe. */
+final class HostNames {
+    private static final Logger LOG = LoggerFactory.getLogger(HostNames.class);
+    /** A name with an optional port. The last label of an IP address has only digits. */
+    private static final Pattern HOST = Pattern.compile("(?![\\d.:]+$)(\\w[\\w.-]{0,252}?)\\.?(:\\d*)?");
+
+    private static final String LOCALHOST = ".localhost";
+
+    /** Longest first, because one domain may be below another. */
+    private final List<String> domains;
+
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+
+    HostNames(Collection<String> domains) {
+        for (String domain : domains) {
+            if (nameOf(domain).isEmpty() || domain.contains(":")) {
+                throw new IllegalArgumentException("node.s3.domains has " + quote(domain)
+                        + ": write host names such as s3.example.com, without a scheme, a port or '*'");
+            }
+        }
+        this.domains = domains.stream()
+                .map(HostNames::nameOf)
+                .sorted(Comparator.comparingInt(String::length).reversed())
+                .toList();
+    }
+
+    /** Returns the empty text for anything but a host name. */
+    private static String nameOf(@Nullable String host) {
+        Matcher name = HOST.matcher(host == null ? "" : host);
+        return name.matches() ? name.group(1).toLowerCase(Locale.ROOT) : "";
+    }
+
+    /** Returns {@code request} with its bucket at the beginning of the path. */
+    Request resolve(Request request, Predicate<String> isBucket) {
+        String host = nameOf(request.header("host"));
+        if (domains.contains(host)) {
+            return request;
+        }
+        for (String domain : domains) {
+            if (host.endsWith("." + domain)) {
+                return request.inBucket(host.substring(0, host.length() - domain.length() - 1));
+            }
+        }
+        if (!host.endsWith(LOCALHOST)) {
+            return request;
+        }
+        String bucket = leadingBucket(host, isBucket);
+        if (bucket == null && needsBucket(request)) {
+            bucket = host.substring(0, host.indexOf('.'));
+        }
+        return bucket == null ? request : request.inBucket(bucket);
+    }
+
+    /** Returns true for a request such as {@code PUT /}, which can only mean a bucket in the host name, even one that does not exist. */
+    private static boolean needsBucket(Request request) {
+        return request.path().equals("/") && Operation.of(request) != Operation.LIST_BUCKETS;
+    }
+
+    private static @Nullable String leadingBucket(String host, Predicate<String> isBucket) {
+        for (int dot = host.lastIndexOf('.'); dot > 0; dot = host.lastIndexOf('.', dot - 1)) {
+            if (isBucket.test(host.substring(0, dot))) {
+                return host.substring(0, dot);
+            }
+        }
+        return null;
+    }
+
+    /**
+     * Returns a sentence for the errors of a resolved request whose client probably means a bucket in the host name, or else the empty
+     * text. Logs the first such sentence.
+     */
+    String advice(Request request, Predicate<String> isBucket) {
+        String host = nameOf(request.header("host"));
+        if (host.isEmpty() || host.startsWith(request.bucket() + ".") || domains.contains(host)) {
+            return "";
+        }
+        String bucket = leadingBucket(host, isBucket);
+        if (bucket == null && !(needsBucket(request) && host.contains("."))) {
+            return "";
+        }
+        String domain = host.substring((bucket == null ? host.indexOf('.') : bucket.length()) + 1);
+        String advice = "The bucket was read from the path, not from the host name " + quote(host) + ": add "
+                + quote(domain) + " to node.s3.domains, or set the client to path style";
+        if (bucket != null && !hasWarned.getAndSet(true)) {
+            LOG.warn("{}. If {} is the endpoint's own name, add that name. This is logged once", advice, quote(host));
+        }
+        return advice;
+    }
+}

@@ -1,0 +1,127 @@
+package io.filereplication.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.s3.Call;
+import io.filereplication.testing.FreePorts;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Commands and S3 on the same node. */
+class S3CommandsTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final String SECRET = "0123456789abcdefghij";
+    private static final String KEYS = "[a]\naws_access_key_id = a\naws_secret_access_key = " + SECRET + "\n";
+
+    @TempDir
+    static Path home;
+
+    private static Path keys;
+    private static int port;
+    private static RunningNode node;
+
+    @BeforeAll
+    static void startNode() throws Exception {
+        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
+                .succeeds();
+        keys = Files.writeString(Files.createTempFile(home, "keys", ""), KEYS);
+        port = FreePorts.next();
+        node = RunningNode.start(NodeSettings.of(
+                home,
+                Map.of(
+                        NodeKeys.ID,
+                        "n1",
+                        NodeKeys.PEERS,
+                        "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
+                        NodeKeys.HTTP,
+                        NodeSettings.OFF,
+                        NodeKeys.S3,
+                        "127.0.0.1:" + port,
+                        NodeKeys.S3_KEYS,
+                        keys.toString(),
+                        NodeKeys.S3_DOMAINS,
+                        "s3.test")));
+        awaitStatus(ExitCode.OK);
+    }
+
+    @AfterAll
+    static void stopNode() {
+        node.close();
+    }
+
+    private static void awaitStatus(ExitCode code) {
+        await().atMost(TIMEOUT).until(() -> fr("status", "--check").code() == code.number());
+    }
+
+    private static Said fr(String... arguments) {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        all.addAll(List.of("--dir", home.toString()));
+        return Said.run("", all);
+    }
+
+    private static Call call(String method, String key) {
+        return new Call(new InetSocketAddress(InetAddress.getLoopbackAddress(), port), Instant.now(), method, "/" + key)
+                .key("a", SECRET)
+                .header("host", "shop.s3.test");
+    }
+
+    private static void awaitNextSecond() {
+        long second = Instant.now().getEpochSecond();
+        await().atMost(TIMEOUT).until(() -> Instant.now().getEpochSecond() > second);
+    }
+
+    @Test
+    void movedAndRestoredContentCountsAsModified(@TempDir Path backups) throws Exception {
+        List<String> names = List.of("moved", "undone", "backed-up");
+        call("PUT", "").send();
+        for (String key : List.of("next", "undone", "backed-up")) {
+            call("PUT", key).body("right").send();
+        }
+        fr("backup", backups.toString()).succeeds();
+        awaitNextSecond();
+        for (String key : names) {
+            call("PUT", key).body("wrong").send();
+        }
+        String seen = call("HEAD", "backed-up").send().headers().get("last-modified");
+        awaitNextSecond();
+
+        fr("mv", "--force", "shop/next", "shop/moved").succeeds();
+        fr("restore", "shop/undone", "--replace").succeeds();
+        fr("restore", "--from", backups.toString(), "shop/backed-up", "--replace")
+                .succeeds();
+
+        for (String key : names) {
+            assertThat(call("GET", key).header("if-modified-since", seen).send().body())
+                    .as(key)
+                    .isEqualTo("right");
+        }
+        // The file does not differ from the backup, although it has a newer time.
+        fr("restore", "--from", backups.toString(), "shop/backed-up").succeeds();
+    }
+
+    @Test
+    void anInvalidFileOfKeysFailsTheCheck() throws Exception {
+        Files.writeString(keys, KEYS + "acess = read");
+        awaitStatus(ExitCode.NOT_WELL);
+        assertThat(fr("status").out()).contains("old keys stay in use", "Line 4 ");
+
+        Files.writeString(keys, KEYS);
+        awaitStatus(ExitCode.OK);
+    }
+}
