@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import java.util.HexFormat;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -131,6 +132,16 @@ final class TrashTest {
                 .isEqualTo(waiting)
                 .extracting("files", "bytes", "oldest")
                 .containsExactly(1L, 100L, fixture.now);
+    }
+
+    @Test
+    void theFormatOfAListStays() throws Exception {
+        lose("a", bytes("a"));
+        settle();
+        assertThat(HexFormat.of().formatHex(disk.bytes(Names.TRASH + "/1/list")))
+                .isEqualTo("4652545241534831000000010000006c84017c8400000000000000000000000000000000000000000000000000"
+ + "00000001000161ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb000000000000"
+ + "0001000000000000000100000000000001a202b2c8e8056f7468657200000001a202b2c8e800");
     }
 
     @Test
