@@ -235,20 +235,21 @@ public interface FileReplication {
     }
 
     /**
-     * Returns the deleted files that {@link FileChange#restore} can register again: this node still keeps their bytes,
+     * Returns the deleted files that {@link FileChange#restore} can register again: they are in this node's trash,
      * and their paths are unregistered. Sorted by path, then by the time of the delete.
      *
      * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history that this
      * manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered entry after
      * {@link FileChange#restore}.
      *
-     * <p>A node keeps deleted files for a day, unless it needs the space.
+     * <p>A file stays in the trash for {@code file.replication.trash.time}, a day by default. The oldest files leave earlier if the trash
+     * exceeds {@code file.replication.trash.size} or a new file needs the space. Hidden files and the old paths of moves never enter it.
      */
     List<DeletedFile> deleted(String prefix);
 
     /**
-     * Returns the earlier versions, deleted or replaced, of the paths that begin with {@code prefix}, if this node still keeps their
-     * bytes. Sorted by path, then by the time at which they lost the path. A content that a path had several times is listed once, and
+     * Returns the earlier versions, deleted or replaced, of the paths that begin with {@code prefix}, if they are in this node's
+     * trash; see {@link #deleted}. Sorted by path, then by the time at which they lost the path. A content that a path had several times is listed once, and
      * the present content is not listed.
      *
      * <pre>{@code
@@ -257,6 +258,27 @@ public interface FileReplication {
      */
     default List<DeletedFile> versions(String prefix) {
         return deleted(prefix);
+    }
+
+    /**
+     * Deletes the deleted and replaced versions of a file, or of all files below a directory, for good on every member. This includes
+     * everything that was deleted or replaced before the call, also on a member that lags. No file that is deleted after the return is
+     * affected. Views and backups keep their copies, and Raft's logs keep paths and attributes.
+     *
+     * <p>Blocks until each member has finished or has been silent for 5 s. Millions of files take minutes. Without a quorum, the members
+     * free what they can, and no result is complete. After an interrupt, members may still begin for 5 s.
+     *
+     * @param path a file or a directory; with a '/' at its end, only a directory. {@code shop} never includes {@code shop-archive/}
+     * @return the result of each member, sorted by id. Check {@link EmptiedTrash#isComplete} for all of them
+     * @throws InvalidFilePathException if {@code path} is no path, for example empty or "/"
+     */
+    default List<EmptiedTrash> emptyTrash(String path) throws InterruptedException {
+        throw new UnsupportedOperationException("emptyTrash");
+    }
+
+    /** Like {@link #emptyTrash(String)}, for the whole trash. */
+    default List<EmptiedTrash> emptyTrash() throws InterruptedException {
+        throw new UnsupportedOperationException("emptyTrash");
     }
 
     /**

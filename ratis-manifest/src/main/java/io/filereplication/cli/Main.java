@@ -169,6 +169,7 @@ public final class Main {
         commands.put("mv", () -> new CopyCommand.Mv(streams));
         commands.put("rm", () -> new RmCommand(streams));
         commands.put("restore", () -> new RestoreCommand(streams));
+        commands.put("trash", () -> new CommandLine(new TrashCommand()).addSubcommand(new TrashCommand.Empty(streams)));
         commands.put("backup", () -> new BackupCommand(streams));
         commands.put("view", () -> new ViewCommand(streams));
         commands.put("status", () -> new StatusCommand(streams));

@@ -1,5 +1,7 @@
 package io.filereplication.client;
 
+import io.filereplication.EmptiedTrash;
+import java.util.LongSummaryStatistics;
 import java.util.function.Predicate;
 import io.filereplication.store.Moves;
 import io.filereplication.Attributes;
@@ -56,6 +58,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -79,7 +82,7 @@ import org.jspecify.annotations.Nullable;
  *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has copies of the files.
  *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are delivered, and the
  *       {@linkplain #follow followed views} show it. A commit inside a callback, or while another thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also blocks the commit.
- *   <li>Deleted and replaced files can be opened and restored as long as this object lives.
+ *   <li>Deleted and replaced files can be opened and restored until {@link #emptyTrash}, with no limit of time or size.
  *   <li>No state machine receives the bytes of {@link FileChange#attach}.
  * </ul>
  *
@@ -426,6 +429,27 @@ public class InMemoryFileReplication implements FileReplication {
                 .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
                         .thenComparing(DeletedFile::at))
                 .toList();
+    }
+
+    @Override
+    public List<EmptiedTrash> emptyTrash(String path) {
+        String directory = TrashRequests.pathOf(path) + "/";
+        return empty(each -> each.startsWith(directory) || each.value().equals(path));
+    }
+
+    @Override
+    public List<EmptiedTrash> emptyTrash() {
+        return empty(each -> true);
+    }
+
+    private synchronized List<EmptiedTrash> empty(Predicate<FilePath> isMeant) {
+        LongSummaryStatistics sizes = deleted.values().stream()
+                .filter(Earlier::isLost)
+                .map(earlier -> earlier.file().entry())
+                .filter(entry -> isMeant.test(entry.path()))
+                .collect(Collectors.summarizingLong(FileEntry::sizeBytes));
+        deleted.keySet().removeIf(key -> isMeant.test(key.path()));
+        return List.of(new EmptiedTrash(SELF, EmptiedTrash.Outcome.EMPTIED, "", sizes.getCount(), sizes.getSum(), 0));
     }
 
     @Override

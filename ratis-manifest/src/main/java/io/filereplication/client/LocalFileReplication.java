@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import io.filereplication.EmptiedTrash;
 import java.util.stream.Stream;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
@@ -18,7 +19,6 @@ import io.filereplication.StorageException;
 import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
-import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStatistics;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Opening;
@@ -30,7 +30,6 @@ import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -56,6 +55,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private final LocalNode node;
     private final Supplier<CompletableFuture<Void>> barrier;
+    private final TrashRequests trash;
     private final NodeLog log;
     private final PendingCalls pending = new PendingCalls();
     private final ViewFollowers followers;
@@ -63,7 +63,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     private volatile boolean closed;
 
     /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. */
-    public LocalFileReplication(LocalNode node, Supplier<CompletableFuture<Void>> barrier) {
+    public LocalFileReplication(LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash) {
+        this.trash = trash;
         this.node = node;
         this.barrier = barrier;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
@@ -500,38 +501,45 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         return present != null && present.hasContentOf(entry);
     }
 
-    /**
-     * Returns the files that the manifest has deleted or replaced, but that still have their path on this node. From memory.
-     *
-     * @param path a file, or a directory with a '/' at its end
-     */
-    public List<FileEntry> outdated(String path) {
-        List<FileEntry> outdated = new ArrayList<>();
-        if (!path.endsWith("/")) {
-            addIfOutdated(node.files().published(FilePath.of(path)), outdated);
-            return outdated;
-        }
-        FilePath after = FilePath.of(path.substring(0, path.length() - 1));
-        FilePath end = after.leastBelow();
-        while (end != null && (after.compareTo(end) < 0 || after.startsWith(path))) {
-            List<PublishedFile> page = node.files().page(after, Manifest.MAX_PAGE);
-            if (page.isEmpty()) {
-                break;
-            }
-            for (PublishedFile file : page) {
-                after = file.entry().path();
-                addIfOutdated(after.startsWith(path) ? file : null, outdated);
-            }
-        }
-        return outdated;
+    /** Returns the files that have yet to reach the trash; see {@link Removals}. */
+    public Removals removals(List<String> paths) {
+        return new Removals(node, paths);
     }
 
-    private void addIfOutdated(@Nullable PublishedFile file, List<FileEntry> outdated) {
-        FileEntry registered =
-                file == null ? null : node.manifest().get(file.entry().path());
-        if (file != null && (registered == null || !registered.hasContentOf(file.entry()))) {
-            outdated.add(file.entry());
+    @Override
+    public List<EmptiedTrash> emptyTrash(String path) throws InterruptedException {
+        var unused = TrashRequests.pathOf(path);
+        return empty(path);
+    }
+
+    @Override
+    public List<EmptiedTrash> emptyTrash() throws InterruptedException {
+        return empty("");
+    }
+
+    private List<EmptiedTrash> empty(String path) throws InterruptedException {
+        node.checkMayBlock();
+        TrashRequests.Call call = beginEmptying(path);
+        while (true) {
+            List<EmptiedTrash> results = call.poll();
+            if (results != null) {
+                return results;
+            }
+            node.scheduler().sleep(TrashRequests.POLL);
         }
+    }
+
+    /** The limit of this node's trash; 0 if it is off. */
+    public long trashMaxBytes() {
+        return node.files().trash().maxBytes();
+    }
+
+    /** Begins to empty the trash, for a caller that reports progress. An empty path means all files. */
+    public TrashRequests.Call beginEmptying(String path) {
+        if (!path.isEmpty()) {
+            var unused = TrashRequests.pathOf(path);
+        }
+        return trash.begin(path, barrier.get(), () -> closed);
     }
 
     @Override

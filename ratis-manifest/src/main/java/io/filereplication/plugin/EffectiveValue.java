@@ -60,8 +60,13 @@ final class EffectiveValue {
 
     /** Reads a limit in bytes per second. An absent value means no limit. */
     static OptionalLong limit(RaftProperties properties, String key, Consumer<String> log) {
+        return optionalSize(properties, key, "unlimited", log);
+    }
+
+    /** Reads a size without a default value. {@code absent} says in the log what applies without one. */
+    static OptionalLong optionalSize(RaftProperties properties, String key, String absent, Consumer<String> log) {
         if (properties.get(key) == null) {
-            log.accept(key + " = unlimited (default)");
+            log.accept(key + " = " + absent + " (default)");
             return OptionalLong.empty();
         }
         SizeInBytes unlimited = SizeInBytes.valueOf(Long.MAX_VALUE);

@@ -144,6 +144,37 @@ public interface FileReplicationConfigKeys {
         }
     }
 
+    /** Each node has its own trash of deleted and replaced files, for each group. */
+    interface Trash {
+        String PREFIX = FileReplicationConfigKeys.PREFIX + ".trash";
+
+        /** How long a deleted or replaced file can be restored. 0 turns the trash off. */
+        String TIME_KEY = PREFIX + ".time";
+
+        TimeDuration TIME_DEFAULT = TimeDuration.valueOf(1, TimeUnit.DAYS);
+
+        static TimeDuration time(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.time(properties, TIME_KEY, TIME_DEFAULT, log);
+        }
+
+        static void setTime(RaftProperties properties, TimeDuration value) {
+            setTimeDuration(properties::setTimeDuration, TIME_KEY, value);
+        }
+
+        /** The maximum size of the trash, such as 50GB. Files count in blocks of 4 KiB. A tenth of the disk if not set. */
+        String SIZE_KEY = PREFIX + ".size";
+
+        OptionalLong SIZE_DEFAULT = OptionalLong.empty();
+
+        static OptionalLong size(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.optionalSize(properties, SIZE_KEY, "a tenth of the disk", log);
+        }
+
+        static void setSize(RaftProperties properties, SizeInBytes value) {
+            setSizeInBytes(properties::set, SIZE_KEY, value);
+        }
+    }
+
     interface Serve {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".serve";
 

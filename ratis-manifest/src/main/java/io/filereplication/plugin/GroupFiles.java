@@ -7,6 +7,7 @@ import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.LocalNode;
+import io.filereplication.client.TrashRequests;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.ReadAccess;
 import io.filereplication.fetch.AuthenticatedFetcher;
@@ -48,6 +49,7 @@ final class GroupFiles {
     private final Puller puller;
     private final FileServer fileServer;
     private final Scheduler clientScheduler;
+    private final TrashRequests trash;
     private final LocalFileReplication replication;
 
     /** Opens the store, which the Raft layer needs too. {@code files} is not called before the group starts. */
@@ -68,7 +70,7 @@ final class GroupFiles {
                     round -> files.get().endRound(round),
                     context.scheduler(),
                     InstantSource.system());
-            opened = Store.open(disk, host, context.node().settings().maxPuts());
+            opened = Store.open(disk, host, context.node().settings().maxPuts(), context.node().settings().trash());
             context.scheduler().executeSoon(disk::admitReadersToAll);
             return context.own(opened);
         } finally {
@@ -138,19 +140,24 @@ final class GroupFiles {
             quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
         }
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
-        replication = context.own(new LocalFileReplication(
-                new LocalNode(
-                        self,
-                        manifest,
-                        store,
-                        puller,
-                        raft.writer(),
-                        quorum,
-                        settings.copies(),
-                        clientScheduler,
-                        context.continuations(),
-                        InstantSource.system()),
-                raft.barrier()::await));
+        LocalNode local = new LocalNode(
+                self,
+                manifest,
+                store,
+                puller,
+                raft.writer(),
+                quorum,
+                settings.copies(),
+                clientScheduler,
+                context.continuations(),
+                InstantSource.system());
+        trash = new TrashRequests(
+                local,
+                credentials,
+                raft.histories().transport(members::all),
+                context.newScheduler("trash", 1),
+                context.random());
+        replication = context.own(new LocalFileReplication(local, raft.barrier()::await, trash));
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
@@ -186,5 +193,9 @@ final class GroupFiles {
 
     LocalFileReplication replication() {
         return replication;
+    }
+
+    TrashRequests trash() {
+        return trash;
     }
 }

@@ -128,7 +128,8 @@ final class GroupParts implements AutoCloseable {
                 status.local(),
                 raft.participation()::describe,
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
-                raft::termReport);
+                raft::termReport,
+                files.trash()::handle);
         NodeLog dutiesLog = context.newLog();
         upgrade = new FormatUpgrade(
                 manifest,

@@ -9,6 +9,7 @@ import io.filereplication.fetch.FetchConfig;
 import io.filereplication.pull.PullTimings;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.store.TrashLimits;
 import java.time.Duration;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
@@ -38,6 +39,7 @@ final class ReplicationSettings {
     private final Limits outgoing;
     private final WriterSettings writer;
     private final int maxPuts;
+    private final TrashLimits trash;
     private final Consumer<String> log;
 
     /** Bytes per second, in total and for each peer. Empty: unlimited. */
@@ -62,6 +64,7 @@ final class ReplicationSettings {
                 FileReplicationConfigKeys.Bandwidth.OUT_PER_PEER_KEY,
                 FileReplicationConfigKeys.Bandwidth.outPerPeer(properties, log));
         maxPuts = maxPuts(properties);
+        trash = trash(properties);
     }
 
     synchronized PullerConfig pull(GroupId group, ReplicationFilter filter, PullTimings timings) {
@@ -87,6 +90,22 @@ final class ReplicationSettings {
     /** The number of puts of one group that may be in progress at once. */
     int maxPuts() {
         return maxPuts;
+    }
+
+    TrashLimits trash() {
+        return trash;
+    }
+
+    private TrashLimits trash(RaftProperties properties) {
+        Duration time = duration(FileReplicationConfigKeys.Trash.time(properties, log));
+        OptionalLong bytes = FileReplicationConfigKeys.Trash.size(properties, log);
+        // For example 10, meant as a percentage.
+        if (bytes.isPresent() && bytes.getAsLong() < TrashLimits.countedBytes(0)) {
+            throw new IllegalArgumentException(FileReplicationConfigKeys.Trash.SIZE_KEY + " is " + bytes.getAsLong()
+                    + " bytes, which holds no file: write a size such as 50GB, or turn the trash off with "
+                    + FileReplicationConfigKeys.Trash.TIME_KEY + " = 0");
+        }
+        return new TrashLimits(time, bytes);
     }
 
     private int maxPuts(RaftProperties properties) {

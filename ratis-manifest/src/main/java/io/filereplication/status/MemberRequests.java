@@ -1,6 +1,7 @@
 package io.filereplication.status;
 
 import io.filereplication.NodeId;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -16,16 +17,18 @@ import org.jspecify.annotations.Nullable;
  * @param log describes this node's Raft log to the requester
  * @param joins handles the request of a node to join the group
  * @param term returns null while this node may not vote
+ * @param emptyTrash handles the request to empty the trash
  */
 public record MemberRequests(
         LocalStatus status,
         Function<NodeId, MemberLog> log,
         Function<RaftPeer, JoinReply> joins,
-        Supplier<@Nullable TermReport> term) {
+        Supplier<@Nullable TermReport> term,
+        Function<StatusRequestProto, ByteString> emptyTrash) {
     /** Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build knows. */
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
                 .map(parsed -> StatusMessages.handle(
-                        parsed, status::node, status::file, log, joins, status::exclusions, term));
+                        parsed, status::node, status::file, log, joins, status::exclusions, term, emptyTrash));
     }
 }

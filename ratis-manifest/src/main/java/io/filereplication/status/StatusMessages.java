@@ -77,6 +77,11 @@ public final class StatusMessages {
                 .toByteString();
     }
 
+    /** Returns a request without a kind. */
+    public static StatusRequestProto.Builder newRequest() {
+        return StatusRequestProto.newBuilder().setMagic(MAGIC);
+    }
+
     /** Returns the request, or null if {@code bytes} are something else. */
     static @Nullable StatusRequestProto parseRequest(ByteString bytes) {
         try {
@@ -95,7 +100,8 @@ public final class StatusMessages {
             Function<NodeId, MemberLog> log,
             Function<RaftPeer, JoinReply> joins,
             Function<PathsProto, ByteString> excluded,
-            Supplier<@Nullable TermReport> term) {
+            Supplier<@Nullable TermReport> term,
+            Function<StatusRequestProto, ByteString> emptyTrash) {
         return switch (request.getRequestCase()) {
             case NODE -> encode(node.get());
             case PATH -> encode(file.apply(FilePath.ofUtf8(request.getPath().toByteArray())));
@@ -104,6 +110,7 @@ public final class StatusMessages {
             case JOIN_AS_LISTENER -> encode(joins.apply(peer(request.getJoinAsListener(), RaftPeerRole.LISTENER)));
             case EXCLUDED -> excluded.apply(request.getExcluded());
             case TERM -> TermReport.encode(term.get());
+            case EMPTY_TRASH -> emptyTrash.apply(request);
             case REQUEST_NOT_SET -> UNKNOWN_REQUEST;
         };
     }

@@ -106,6 +106,26 @@ class DirectoryCommandsTest {
     }
 
     @Test
+    void theTrashIsEmptiedAtAPathOrCompletely() {
+        put("trash/shop/a", "trash/shop-archive/a", "trash/file");
+        ask("rm", "-r", "trash").succeeds();
+        for (String top : List.of("", "/", ".")) {
+            assertFails(ask("trash", "empty", top), ExitCode.USAGE, "perhaps because a variable is empty");
+        }
+
+        Said text = ask("trash", "empty", "trash/shop").succeeds();
+
+        assertThat(text.out()).isEqualTo("n1: deleted 1 file, 12 B\n");
+        assertThat(text.err()).contains("Views and backups");
+        assertThat(ask("trash", "empty", "trash/file/", "--json").succeeds().out())
+                .isEqualTo("{\"member\":\"n1\",\"outcome\":\"emptied\",\"files\":0,\"size_bytes\":0,"
+                        + "\"remaining_files\":0,\"reason\":null}\n");
+        assertThat(ask("restore", "--list", "trash/").out()).hasLineCount(2);
+        ask("trash", "empty").succeeds();
+        assertThat(ask("restore", "--list").out()).isEmpty();
+    }
+
+    @Test
     void aDirectoryIsMovedInOneChangeWithItsTimesAndAttributes() {
         put("mv/a/1", "mv/a/sub/2", "mv/a2");
         List<String> times = fields("mv/a/", "created_at");

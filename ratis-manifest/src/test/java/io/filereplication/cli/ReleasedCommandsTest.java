@@ -107,6 +107,7 @@ class ReleasedCommandsTest {
                 json("restore --from", home.resolve("backups").toString());
                 trees();
                 storedBackups();
+                json("trash empty", "none");
                 json("catch-up");
                 json("status");
                 json("stat", "a/c.txt", "--timeout", "60s");

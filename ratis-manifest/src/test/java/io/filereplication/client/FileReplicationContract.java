@@ -11,6 +11,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
+import io.filereplication.EmptiedTrash;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
@@ -21,6 +22,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.FollowedViews;
 import io.filereplication.FollowedViews.Lease;
+import io.filereplication.InvalidFilePathException;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -497,6 +499,32 @@ abstract class FileReplicationContract {
         await().untilAsserted(() -> assertThat(files().versions("versions/"))
                 .extracting(DeletedFile::entry)
                 .containsExactly(mistake));
+    }
+
+    @Test
+    void emptyingTheTrashDestroysTheVersionsOfOnePathOnly() throws Exception {
+        for (String path : List.of("empty/shop/a", "empty/shop/b", "empty/shop-archive/a")) {
+            put(path, "old");
+        }
+        FileEntry leaked = files().get(FilePath.of("empty/shop/a"));
+        put("empty/shop/b", "newer");
+        files().delete(FilePath.of("empty/shop-archive/a"));
+        files().delete(leaked.path());
+        for (String all : List.of("", "/", "empty//")) {
+            assertThatThrownBy(() -> files().emptyTrash(all)).isInstanceOf(InvalidFilePathException.class);
+        }
+
+        assertThat(files().emptyTrash("empty/shop")).isNotEmpty().allSatisfy(member -> assertThat(member)
+                .isEqualTo(new EmptiedTrash(member.member(), EmptiedTrash.Outcome.EMPTIED, "", 2, 6, 0)));
+
+        assertThat(files().versions("empty/"))
+                .extracting(file -> file.entry().path().value())
+                .containsExactly("empty/shop-archive/a");
+        assertThatThrownBy(() -> files().open(leaked)).isInstanceOf(FileNotLocalException.class);
+        assertThat(text("empty/shop/b")).isEqualTo("newer");
+
+        assertThat(files().emptyTrash()).allMatch(EmptiedTrash::isComplete);
+        assertThat(files().versions("")).isEmpty();
     }
 
     @Test

@@ -23,8 +23,11 @@ import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
+import io.filereplication.status.MemberTransport;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
+import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.wire.Credentials;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -37,7 +40,9 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
 import java.util.stream.Stream;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * A {@link FileReplication} of one node without peers. Puller, store, manifest and writer are real. The log, the disk and the clock
@@ -51,11 +56,13 @@ final class OneNodesFiles {
     private static final InstantSource CLOCK = () -> Instant.ofEpochSecond(SECONDS.getAndIncrement());
 
     final VirtualScheduler time = new VirtualScheduler();
+    private final Random tokens = new Random(1);
     final FakeLog log;
     final MemoryDisk storage;
     final Store local;
     final Puller puller;
     final Writer writer;
+    final LocalNode node;
     final LocalFileReplication files;
     /** A majority of them must hold a file before it is registered. */
     Set<NodeId> voters = Set.of(SELF);
@@ -100,11 +107,30 @@ final class OneNodesFiles {
                 Duration.ofMinutes(1),
                 true,
                 NodeLog.of(SELF, FakeLog.GROUP, time));
-        files = new LocalFileReplication(
-                new LocalNode(SELF, log.manifest, local, puller, writer, holders, 0, time, Runnable::run, CLOCK),
-                writer::awaitCurrent);
+        node = new LocalNode(SELF, log.manifest, local, puller, writer, holders, 0, time, Runnable::run, CLOCK);
+        files = new LocalFileReplication(node, writer::awaitCurrent, trash(new byte[32], Map.of()));
         writer.start();
         time.runReady();
+    }
+
+    /** Creates an end of the requests that empty the trash, which reaches {@code members}. */
+    TrashRequests trash(byte[] secret, Map<NodeId, Function<ByteString, CompletableFuture<ByteString>>> members) {
+        MemberTransport transport = new MemberTransport() {
+            @Override
+            public Set<NodeId> others() {
+                return members.keySet();
+            }
+
+            @Override
+            public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+                return members.get(member).apply(request);
+            }
+        };
+        return new TrashRequests(node, credentials(secret), transport, time, tokens);
+    }
+
+    static Credentials credentials(byte[] secret) {
+        return new Credentials(ClusterSecrets.of("k", secret), "", FakeLog.GROUP, SELF);
     }
 
     private List<HoldAnswer> hold(NodeId member, List<FileToHold> asked) throws FetchException {

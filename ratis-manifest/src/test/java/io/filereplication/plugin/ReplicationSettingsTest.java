@@ -11,6 +11,7 @@ import io.filereplication.client.WriterSettings;
 import io.filereplication.pull.PullTimings;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
+import io.filereplication.store.TrashLimits;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
@@ -46,6 +47,7 @@ class ReplicationSettingsTest {
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());
         assertThat(settings.writer().maxEntryBytes()).isEqualTo(WriterSettings.MAX_ENTRY_BYTES);
         assertThat(settings.maxPuts()).isEqualTo(Store.MAX_PUTS);
+        assertThat(settings.trash()).isEqualTo(TrashLimits.DEFAULT);
     }
 
     @ParameterizedTest
@@ -162,6 +164,11 @@ class ReplicationSettingsTest {
         "file.replication.pull.unavailable.blocks.readiness, yes",
         "file.replication.scrub.interval, 0s",
         "file.replication.scrub.rate, fast",
+        "file.replication.trash.time, long",
+        "file.replication.trash.time, -1h",
+        "file.replication.trash.size, 10%",
+        "file.replication.trash.size, 10",
+        "file.replication.trash.size, -1GB",
         "file.replication.serve.transfers, 0",
         "file.replication.bandwidth.in, much",
     })

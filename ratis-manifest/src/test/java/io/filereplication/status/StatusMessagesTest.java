@@ -119,7 +119,8 @@ class StatusMessagesTest {
                         requester -> null,
                         joining -> null,
                         paths -> null,
-                        () -> null))
+                        () -> null,
+                        request -> null))
                 .isEqualTo(StatusMessages.encode(file));
 
         StatusRequestProto newer = known.toBuilder()
@@ -137,7 +138,8 @@ class StatusMessagesTest {
                         requester -> null,
                         joining -> null,
                         paths -> null,
-                        () -> null))
+                        () -> null,
+                        request -> null))
                 .isEqualTo(StatusMessages.UNKNOWN_REQUEST);
     }
 

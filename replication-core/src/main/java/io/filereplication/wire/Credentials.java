@@ -3,7 +3,9 @@ package io.filereplication.wire;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.wire.KeySchedule.Ends;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
 import java.util.Objects;
 
 /**
@@ -45,6 +47,24 @@ public record Credentials(
     /** Returns the credentials for the snapshots of this group's state machine. The log names the group itself. */
     public Credentials ofSnapshots() {
         return new Credentials(secrets, clusterName, group, self, true);
+    }
+
+    /** Returns the tag of a message to {@code receiver} outside a session. A tag does not protect against a replay. */
+    public byte[] tag(NodeId receiver, byte[] message) {
+        return tag(secrets.secrets().get(0), receiver, message);
+    }
+
+    /** Returns true if a node with an accepted secret has made the {@link #tag} for this node. Does no I/O. */
+    public boolean hasTag(byte[] message, byte[] tag) {
+        return secrets.secrets().stream().anyMatch(secret -> MessageDigest.isEqual(tag(secret, self, message), tag));
+    }
+
+    private byte[] tag(ClusterSecret secret, NodeId receiver, byte[] message) {
+        ByteBuffer tag = ByteBuffer.allocate(Protocol.TAG_BYTES);
+        new Tagger(new KeySchedule(secret, new Ends(clusterName, provenGroup(), receiver, receiver)).memberKey())
+                .update(ByteBuffer.wrap(message), 0, message.length)
+                .finish(tag);
+        return tag.array();
     }
 
     Ends asClientOf(NodeId server) {

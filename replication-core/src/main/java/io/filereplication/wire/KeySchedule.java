@@ -32,6 +32,7 @@ import org.bouncycastle.crypto.params.HKDFParameters;
 final class KeySchedule {
     private static final int KEY_BYTES = 32;
     private static final int MAX_INFO_BYTES = 2_048;
+    private static final byte[] MEMBER_LABEL = "filereplication member request".getBytes(StandardCharsets.US_ASCII);
 
     private final ClusterSecret secret;
     private final Ends ends;
@@ -63,9 +64,18 @@ final class KeySchedule {
         return new SessionKeys(keys);
     }
 
+    /** The key of requests that travel through Raft's port. Both ends name the receiver. */
+    SecretKeySpec memberKey() {
+        return derive(MEMBER_LABEL, Protocol.HELLO_FORMAT, new byte[0], HelloResponse.NO_SESSION);
+    }
+
     private SecretKeySpec derive(MessageKind kind, int version, byte[] salt, SessionId id) {
+        return derive(kind.label(), version, salt, id);
+    }
+
+    private SecretKeySpec derive(byte[] label, int version, byte[] salt, SessionId id) {
         ByteBuffer info = ByteBuffer.allocate(MAX_INFO_BYTES);
-        field(info, kind.label());
+        field(info, label);
         info.put((byte) version);
         field(info, secret.keyId().getBytes(StandardCharsets.US_ASCII));
         field(info, ends.clusterName().getBytes(StandardCharsets.UTF_8));

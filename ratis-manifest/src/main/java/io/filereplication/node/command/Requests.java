@@ -1,30 +1,38 @@
 package io.filereplication.node.command;
 
+import io.filereplication.EmptiedTrash;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.client.TrashRequests;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Place;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.EmptiedTrashProto;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.StatusMessages;
+import io.filereplication.store.TrashLimits;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -75,6 +83,8 @@ public final class Requests {
                 case COPY -> change.execute(request.getCopy(), conversation);
                 case INVENTORY -> new CompareRequest(node, storageRoot).inventory(request.getInventory(), conversation);
                 case HASH -> new CompareRequest(node, storageRoot).hash(request.getHash(), conversation);
+                case EMPTY_TRASH -> emptyTrash(request.getEmptyTrash(), conversation);
+                case LOSS -> loss(request.getLoss());
                 case GET -> get.execute(request.getGet(), conversation);
                 case GET_TREE -> get.tree(request.getGetTree(), conversation);
                 case LIST -> list(request.getList(), conversation);
@@ -123,6 +133,42 @@ public final class Requests {
     private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
         conversation.deleted(((LocalFileReplication) node.files()).streamDeleted(prefix), node.group().manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
+    }
+
+    private DoneProto emptyTrash(String path, Conversation conversation)
+            throws DisconnectedException, InterruptedException {
+        TrashRequests.Call call = ((LocalFileReplication) node.files()).beginEmptying(path);
+        List<EmptiedTrash> results = call.poll();
+        while (results == null) {
+            conversation.progress("emptying the trash", 0, 0, false);
+            conversation.pause(TrashRequests.POLL);
+            results = call.poll();
+        }
+        for (EmptiedTrash result : results) {
+            conversation.reply(ReplyProto.newBuilder()
+                    .setEmptied(EmptiedTrashProto.newBuilder()
+                            .setMember(result.member().value())
+                            .setOutcome(result.outcome().name())
+                            .setReason(result.reason())
+                            .setFiles(result.files())
+                            .setBytes(result.bytes())
+                            .setRemainingFiles(result.remainingFiles()))
+                    .build());
+        }
+        boolean isComplete = results.stream().allMatch(EmptiedTrash::isComplete);
+        return Conversation.done(isComplete ? ExitCode.OK : ExitCode.NOT_WELL, Map.of());
+    }
+
+    private DoneProto loss(PathsProto request) {
+        LongSummaryStatistics counted = request.getPathsList().stream()
+                .map(path -> node.group().manifest().get(FilePath.ofUtf8(path.toByteArray())))
+                .filter(Objects::nonNull)
+                .filter(entry -> !entry.path().isHidden())
+                .collect(Collectors.summarizingLong(entry -> TrashLimits.countedBytes(entry.sizeBytes())));
+        long maxBytes = ((LocalFileReplication) node.files()).trashMaxBytes();
+        return Conversation.done(
+                ExitCode.OK,
+                Map.of("files", counted.getCount(), "counted_bytes", counted.getSum(), "max_bytes", maxBytes));
     }
 
     private DoneProto status(MembersProto request, Conversation conversation)

@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.client.LocalFileReplication;
+import io.filereplication.client.Removals;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -11,9 +12,7 @@ import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.time.Deadline;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -22,8 +21,6 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 /** Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the change. */
 final class RestoreRequests {
     private static final Duration POLL = Duration.ofMillis(100);
-    /** Maximum time until a deleted or replaced file loses its path on this node. */
-    private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
 
     private final FileReplicationNode node;
     private final Conversation conversation;
@@ -67,18 +64,12 @@ final class RestoreRequests {
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
     private void awaitRemovals(List<String> restored) throws DisconnectedException, InterruptedException {
-        LocalFileReplication files = (LocalFileReplication) node.files();
-        List<FileEntry> outdated = new ArrayList<>();
-        restored.forEach(path -> outdated.addAll(files.outdated(path)));
-        Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
-        while (!outdated.isEmpty() && !deadline.isOver()) {
+        Removals removals = ((LocalFileReplication) node.files()).removals(restored);
+        while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);
             conversation.pause(POLL);
-            if (outdated.removeIf(entry -> !files.outdated(entry.path().value()).contains(entry))) {
-                deadline = conversation.deadline(REMOVAL_TIMEOUT);
-            }
         }
-        for (FileEntry entry : outdated) {
+        for (FileEntry entry : removals.pending()) {
             conversation.finding(ByteString.copyFrom(entry.path().toUtf8()), "outdated");
         }
     }

@@ -23,6 +23,11 @@ public final class Amounts {
         return String.format(Locale.ROOT, "%.1f %ciB", amount, PREFIXES.charAt(prefix));
     }
 
+    /** Formats a number of files, such as {@code 1 file}. */
+    public static String files(long count) {
+        return count + (count == 1 ? " file" : " files");
+    }
+
     public static String millis(long millis) {
         long seconds = millis / 1000;
         long minutes = seconds / 60;

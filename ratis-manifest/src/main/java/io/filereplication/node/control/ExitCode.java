@@ -10,7 +10,7 @@ public enum ExitCode {
     REFUSED(5, "the change was refused: it conflicts, or too few members can hold the files; nothing was done"),
     UNKNOWN(6, "the cluster or the node did not answer: the change may have been made, or may still happen"),
     NO_NODE(7, "no node answers at the control socket, or the node stopped; nothing was changed"),
-    NOT_WELL(8, "the node has a problem, is not caught up, or files stay damaged or missing"),
+    NOT_WELL(8, "a node has a problem or is not caught up, files stay damaged or missing, or a trash was not emptied"),
     TIMED_OUT(9, "the command timed out; the node may still finish the work");
 
     private final int number;

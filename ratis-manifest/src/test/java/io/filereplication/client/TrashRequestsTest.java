@@ -1,0 +1,230 @@
+package io.filereplication.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.Attributes;
+import io.filereplication.EmptiedTrash;
+import io.filereplication.EmptiedTrash.Outcome;
+import io.filereplication.FilePath;
+import io.filereplication.NodeId;
+import io.filereplication.manifest.Change;
+import io.filereplication.status.StatusMessages;
+import io.filereplication.status.proto.StatusProtocol.EmptiedProto;
+import io.filereplication.status.proto.StatusProtocol.EmptyTrashProto;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Both ends of the request that empties the trash, in virtual time. */
+final class TrashRequestsTest {
+    private static final byte[] SECRET = new byte[32];
+    private static final FilePath LEAKED = FilePath.of("d/leaked");
+
+    @TempDir
+    Path outside;
+
+    private OneNodesFiles node;
+    private TrashRequests member;
+
+    @BeforeEach
+    void open() throws Exception {
+        node = new OneNodesFiles();
+        node.time.whileAsleep = node.time::pass;
+        node.startPulling();
+        member = node.trash(SECRET, Map.of());
+        var unused = node.files.putAsync(LEAKED, Files.writeString(outside.resolve("a"), "text"), Attributes.NONE);
+        node.time.pass(Duration.ofSeconds(1));
+    }
+
+    @AfterEach
+    void close() {
+        node.close();
+    }
+
+    private void delete() {
+        Change change =
+                new Change(node.log.leader.round(), List.of(new Change.Delete(LEAKED, null)), List.of(), ByteString.EMPTY);
+        node.log.write(NodeId.of("n2"), change);
+        node.time.pass(Duration.ofSeconds(1));
+    }
+
+    private EmptyTrashProto request(long token) {
+        return EmptyTrashProto.newBuilder()
+                .setId(7)
+                .setPath("d")
+                .setIndex(node.log.leader.appliedIndex())
+                .setHistory(String.valueOf(node.log.leader.history()))
+                .setToken(token)
+                .build();
+    }
+
+    private EmptiedProto send(EmptyTrashProto request, byte[] secret) {
+        byte[] tag = OneNodesFiles.credentials(secret).tag(OneNodesFiles.SELF, request.toByteArray());
+        try {
+            return NodeStatusProto.parseFrom(member.handle(StatusMessages.newRequest()
+                            .setEmptyTrash(request.toByteString())
+                            .setTag(ByteString.copyFrom(tag))
+                            .build()))
+                    .getEmptied();
+        } catch (IOException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    /** Repeats the request as a caller does, and runs {@code meanwhile} after the member has waited for two seconds. */
+    private EmptiedProto complete(EmptyTrashProto request, Runnable meanwhile) {
+        long[] token = {send(request, SECRET).getToken()};
+        long due = node.time.nanoTime() + Duration.ofSeconds(2).toNanos();
+        Runnable repeat = () ->
+                token[0] = send(request.toBuilder().setToken(token[0]).build(), SECRET).getToken();
+        node.time.whileAsleep = pause -> {
+            repeat.run();
+            if (node.time.nanoTime() - due >= 0) {
+                meanwhile.run();
+            }
+            node.time.pass(pause);
+        };
+        repeat.run();
+        node.time.runReady();
+        return send(request, SECRET);
+    }
+
+    @Test
+    void aMemberThatLagsFirstAppliesTheDelete() {
+        node.log.isBehind = true;
+        delete();
+
+        EmptiedProto reply = complete(request(0), () -> {
+            node.log.isBehind = false;
+            node.log.catchUp();
+        });
+
+        assertThat(reply.getOutcome()).as(reply.getReason()).isEqualTo("EMPTIED");
+        assertThat(reply.getFiles()).isOne();
+        assertThat(node.published(LEAKED)).isNull();
+        assertThat(node.files.versions("")).isEmpty();
+    }
+
+    @Test
+    void aMemberThatStaysBehindSaysSo() {
+        node.log.isBehind = true;
+        delete();
+
+        EmptiedProto reply = complete(request(0), () -> {});
+
+        assertThat(reply.getOutcome()).isEqualTo("INCOMPLETE");
+        assertThat(reply.getReason()).contains("lags");
+    }
+
+    @Test
+    void aFileThatStillHasItsPathRemains() {
+        node.publishesNothing(true);
+        delete();
+
+        EmptiedProto reply = complete(request(0), () -> {});
+
+        assertThat(reply.getOutcome()).isEqualTo("INCOMPLETE");
+        assertThat(reply.getRemainingFiles()).isOne();
+        assertThat(reply.getReason()).contains("d/leaked");
+    }
+
+    @Test
+    void aDelayedRequestDeletesNothing() {
+        EmptyTrashProto delayed = request(send(request(0), SECRET).getToken());
+        node.time.pass(TrashRequests.LEASE);
+        delete();
+
+        var unused = send(delayed, SECRET);
+        node.time.pass(Duration.ofSeconds(5));
+
+        assertThat(send(delayed, SECRET).getReason()).contains("too late");
+        assertThat(node.files.versions("")).hasSize(1);
+    }
+
+    @Test
+    void aRepeatedRequestDeletesNothingAlsoAfterARestart() {
+        EmptyTrashProto first = request(0);
+        EmptyTrashProto second = request(send(first, SECRET).getToken());
+        var unused = send(second, SECRET);
+        node.time.runReady();
+        assertThat(send(second, SECRET).getOutcome()).isEqualTo("EMPTIED");
+        delete();
+
+        for (TrashRequests each : List.of(member, node.trash(SECRET, Map.of()))) {
+            member = each;
+            for (EmptyTrashProto request : List.of(first, second, second)) {
+                unused = send(request, SECRET);
+                node.time.runReady();
+            }
+        }
+
+        assertThat(node.files.versions("")).hasSize(1);
+    }
+
+    @Test
+    void aRequestWithAnotherSecretOrHistoryDeletesNothing() {
+        delete();
+        byte[] other = SECRET.clone();
+        other[0]++;
+
+        assertThat(send(request(0), other).getReason()).contains("another secret");
+        assertThat(complete(request(0).toBuilder().setHistory("other").build(), () -> {})
+                        .getReason())
+                .contains("another history");
+        assertThat(node.files.versions("")).hasSize(1);
+    }
+
+    private List<EmptiedTrash> call(
+            CompletableFuture<Void> current, Map<NodeId, Function<ByteString, CompletableFuture<ByteString>>> others) {
+        TrashRequests.Call call = node.trash(SECRET, others).begin("", current, () -> false);
+        List<EmptiedTrash> results = call.poll();
+        for (int polls = 0; results == null && polls < 1_000; polls++) {
+            node.time.pass(TrashRequests.POLL);
+            results = call.poll();
+        }
+        return Objects.requireNonNull(results);
+    }
+
+    @Test
+    void theCallerNamesMembersThatAreOldOrSilent() {
+        delete();
+        ByteString status = NodeStatusProto.newBuilder().setId("n3").build().toByteString();
+
+        List<EmptiedTrash> results = call(
+                CompletableFuture.completedFuture(null),
+                Map.of(
+                        NodeId.of("n2"), request -> CompletableFuture.completedFuture(ByteString.EMPTY),
+                        NodeId.of("n3"), request -> CompletableFuture.completedFuture(status),
+                        NodeId.of("n4"), request -> new CompletableFuture<>(),
+                        NodeId.of("n5"), request -> CompletableFuture.failedFuture(new IOException("it is down"))));
+
+        assertThat(results)
+                .extracting(EmptiedTrash::outcome)
+                .containsExactly(
+                        Outcome.EMPTIED, Outcome.TOO_OLD, Outcome.TOO_OLD, Outcome.NO_RESPONSE, Outcome.NO_RESPONSE);
+        assertThat(results.get(0).bytes()).isEqualTo(4);
+        assertThat(results.get(4).reason()).contains("it is down");
+    }
+
+    @Test
+    void withoutAQuorumTheSpaceIsFreedButNoResultIsComplete() {
+        delete();
+
+        assertThat(call(new CompletableFuture<>(), Map.of())).singleElement().satisfies(result -> {
+            assertThat(result.outcome()).isEqualTo(Outcome.INCOMPLETE);
+            assertThat(result.files()).isOne();
+        });
+    }
+}
