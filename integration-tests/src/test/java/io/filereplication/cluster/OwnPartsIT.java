@@ -9,6 +9,7 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
+import io.filereplication.FollowedViews;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.plugin.MemberChange;
@@ -58,6 +59,18 @@ class OwnPartsIT {
         assertThat(cluster.filesOnDisk(2)).containsOnlyKeys("cold/own", "hot/others");
         assertThat(cluster.node(2).group().manifest().count()).isEqualTo(3);
         assertThat(cluster.node(2).group().fullyCaughtUp()).isTrue();
+
+        try (FollowedViews views = cluster.node(2).files().follow("cold/", directory.resolve("views"))) {
+            assertThat(excluded(views)).isOne();
+            cluster.put(1, "cold/later", bytes(40));
+            await().atMost(Duration.ofSeconds(30)).until(() -> excluded(views) == 2);
+        }
+    }
+
+    private static long excluded(FollowedViews views) throws Exception {
+        try (FollowedViews.Lease lease = views.acquire(Duration.ofSeconds(30))) {
+            return lease.view().excluded();
+        }
     }
 
     @Test

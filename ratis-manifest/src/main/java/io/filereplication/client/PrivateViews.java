@@ -14,14 +14,12 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The directory of one {@link FollowedViews}, whose readers are all in this process. Not thread-safe.
@@ -35,6 +33,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A directory with such a name and an unlocked {@code lock} was left by a killed process. Its views are deleted and never served, because
  * their links were not fsynced.
+ *
+ * <p>A process loses its lock when it closes any channel of that file. So a thread opens {@code lock} only while it has a lock of the directory
+ * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes.
  */
 final class PrivateViews implements ViewLoop.Directory {
     private static final String FOLLOWED = "followed-";
@@ -42,11 +43,9 @@ final class PrivateViews implements ViewLoop.Directory {
     private static final String VIEW = "view-";
     private static final Pattern VIEW_NAME = Pattern.compile(VIEW + "\\d+");
     private static final String LOCK = "lock";
-    /** The directories whose lock file this process has open. Closing a second channel of such a file would release the lock. */
-    private static final Set<String> OPEN = ConcurrentHashMap.newKeySet();
 
     private final Path directory;
-    private final FileChannel lock;
+    private final List<FileChannel> locks = new ArrayList<>();
     private long lastNumber;
 
     /** Creates one directory, and rejects a place where no view can be. */
@@ -55,9 +54,8 @@ final class PrivateViews implements ViewLoop.Directory {
         void create(Path directory) throws StorageException;
     }
 
-    private PrivateViews(Path directory, FileChannel lock) {
+    private PrivateViews(Path directory) {
         this.directory = directory;
-        this.lock = lock;
     }
 
     /** Creates a new directory in {@code parent}, and deletes those of killed processes. */
@@ -66,19 +64,17 @@ final class PrivateViews implements ViewLoop.Directory {
         deleteLeftovers(parent, warnings);
         Path directory = parent.resolve(FOLLOWED + UUID.randomUUID());
         creator.create(directory);
-        OPEN.add(nameOf(directory));
-        // The file is locked before it gets its name, so no other process takes this directory for a leftover.
+        PrivateViews views = new PrivateViews(directory);
+        // The file is locked before it gets its name, so nobody takes this directory for a leftover.
         Path unnamed = directory.resolve(LOCK + ".new");
-        FileChannel lock = null;
         try {
-            lock = FileChannel.open(unnamed, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
-            if (lock.tryLock() == null) {
+            if (!views.tryLock(Files.createFile(unnamed))) {
                 throw new IOException("another process has locked " + unnamed);
             }
             Files.move(unnamed, directory.resolve(LOCK), StandardCopyOption.ATOMIC_MOVE);
-            return new PrivateViews(directory, lock);
+            return views;
         } catch (IOException e) {
-            unlock(directory, lock);
+            views.unlock();
             try {
                 Files.deleteIfExists(unnamed);
                 Files.delete(directory);
@@ -116,42 +112,40 @@ final class PrivateViews implements ViewLoop.Directory {
             throw new StorageException("Cannot list " + parent + ": " + Reasons.of(e), e);
         }
         for (Path other : others) {
+            PrivateViews left = new PrivateViews(other);
             try {
-                PrivateViews left = takeOver(other);
-                if (left != null) {
+                if (Files.exists(other.resolve(LOCK)) && left.tryLock(other.resolve(LOCK))) {
                     left.delete(warnings);
                 }
+            } catch (NoSuchFileException e) {
+                // Somebody else has deleted the directory.
             } catch (IOException e) {
                 warnings.accept("Cannot tell if the views in " + other + " are still in use: " + Reasons.of(e));
+            } finally {
+                left.unlock();
             }
         }
     }
 
-    /** Returns null if the directory is in use or is not one of ours. */
-    private static @Nullable PrivateViews takeOver(Path directory) throws IOException {
-        if (!OPEN.add(nameOf(directory))) {
-            return null;
-        }
-        FileChannel lock = null;
-        PrivateViews taken = null;
+    /** Returns false if the directory is in use. Call {@link #unlock} in any case. */
+    private boolean tryLock(Path file) throws IOException {
         try {
-            lock = FileChannel.open(directory.resolve(LOCK), StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);
-            taken = lock.tryLock() == null ? null : new PrivateViews(directory, lock);
-            return taken;
-        } catch (NoSuchFileException | OverlappingFileLockException e) {
-            return null;
-        } finally {
-            if (taken == null) {
-                unlock(directory, lock);
-            }
+            return open(directory, StandardOpenOption.READ).tryLock(0, Long.MAX_VALUE, true) != null
+                    && open(file, StandardOpenOption.WRITE).tryLock() != null;
+        } catch (OverlappingFileLockException e) {
+            return false;
         }
     }
 
-    private static void unlock(Path directory, @Nullable FileChannel lock) {
-        if (lock != null) {
-            Closer.closeQuietly(lock);
-        }
-        OPEN.remove(nameOf(directory));
+    private FileChannel open(Path path, StandardOpenOption mode) throws IOException {
+        FileChannel channel = FileChannel.open(path, mode, LinkOption.NOFOLLOW_LINKS);
+        locks.add(0, channel); // the directory is closed last
+        return channel;
+    }
+
+    private void unlock() {
+        locks.forEach(Closer::closeQuietly);
+        locks.clear();
     }
 
     private static String nameOf(Path path) {
@@ -196,7 +190,7 @@ final class PrivateViews implements ViewLoop.Directory {
         } catch (IOException e) {
             warnings.accept(directory + " cannot be deleted (" + Reasons.of(e) + "): delete it yourself");
         } finally {
-            unlock(directory, lock);
+            unlock();
         }
     }
 

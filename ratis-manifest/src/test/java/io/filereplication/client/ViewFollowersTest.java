@@ -15,7 +15,10 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
+import java.io.File;
 import java.io.IOException;
+import java.net.URL;
+import java.net.URLClassLoader;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,11 +28,14 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Followed views when the node, the disk or the application misbehaves. Time and threads are simulated. */
@@ -185,6 +191,32 @@ class ViewFollowersTest {
     }
 
     @Test
+    void anEmptyViewDoesNotHideThatNoFileCanBeLinked() throws Exception {
+        time.pass(LONG);
+        failure = new StorageException(StorageException.Kind.NO_LINKS, "Another file system");
+        change();
+
+        assertThatThrownBy(this::shown)
+                .isInstanceOfSatisfying(
+                        StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.NO_LINKS));
+
+        failure = null;
+        time.pass(LONG);
+        assertThat(shown()).isEqualTo(index);
+    }
+
+    @Test
+    void applyDoesNotWaitForAnApplicationThatSynchronizesOnItsViews() {
+        FutureTask<Void> apply = new FutureTask<>(() -> announce("sales/a"), null);
+        FollowedViews held = views;
+        synchronized (held) {
+            new Thread(apply).start();
+
+            assertThat(apply).succeedsWithin(Duration.ofSeconds(30));
+        }
+    }
+
+    @Test
     void theLastViewOutlivesTheNode() throws Exception {
         time.pass(LONG);
         Lease old = views.acquire(Duration.ZERO);
@@ -282,5 +314,27 @@ class ViewFollowersTest {
         assertThat(annotated.resolve("view-3")).doesNotExist();
         assertThat(List.of(precious, note)).allMatch(Files::exists);
         assertThat(List.of(foreign, unmarked, alive)).allMatch(left -> Files.exists(left.resolve("view-3/sales/a")));
+    }
+
+    /** For example two web applications in one server. The kernel lists the locks that other processes see. */
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aSecondCopyOfTheLibraryInThisProcessReleasesNoLock() throws Exception {
+        time.pass(LONG);
+        List<URL> classPath = new ArrayList<>();
+        for (String entry : System.getProperty("java.class.path").split(File.pathSeparator, -1)) {
+            classPath.add(Path.of(entry).toUri().toURL());
+        }
+        try (Lease lease = views.acquire(Duration.ZERO);
+                URLClassLoader loader =
+                        new URLClassLoader(classPath.toArray(URL[]::new), ClassLoader.getPlatformClassLoader())) {
+            Class<?> copy = loader.loadClass(InMemoryFileReplication.class.getName());
+            Object files = copy.getConstructor().newInstance();
+            ((AutoCloseable) copy.getMethod("follow", String.class, Path.class).invoke(files, "", directory)).close();
+
+            Object inode = Files.getAttribute(lease.directory().resolveSibling("lock"), "unix:ino");
+            assertThat(Files.readAllLines(Path.of("/proc/locks")))
+                    .anyMatch(line -> line.contains("WRITE") && line.contains(":" + inode + " "));
+        }
     }
 }
