@@ -536,6 +536,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             Parameters installedIn = given("the server's parameters: setParameters", parameters);
             ClusterSecrets ofNode = given("a secret: setSecrets(ClusterSecrets.fromFile(...))", secrets)
                     .forNode(self);
+            NodeChecks.bouncyCastle();
             NodeChecks.dataStream(same);
             NodeChecks.confirmedEntries(same);
             NodeChecks.portsDiffer(same, installedIn);

@@ -97,6 +97,19 @@ final class NodeChecks {
         }
     }
 
+    /** Checks that keys can be derived. Otherwise each handshake would fail in a thread of Netty. */
+    static void bouncyCastle() {
+        try {
+            // A relocation by a shading tool also changes this string.
+            Class.forName("org.bouncycastle.crypto.generators.HKDFBytesGenerator");
+        } catch (ClassNotFoundException | LinkageError | SecurityException e) {
+            throw new IllegalStateException(
+                    "File replication needs Bouncy Castle, also without TLS (" + e
+                            + "): put bcprov-jdk18on on the class path. Beside bc-fips, shade it together with this library",
+                    e);
+        }
+    }
+
     /** Checks that the Netty data stream is enabled. Files travel over it, and Ratis disables it by default. */
     static void dataStream(RaftProperties properties) {
         String type = properties.get(RaftConfigKeys.DataStream.TYPE_KEY);

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
@@ -28,20 +29,23 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have other names. */
 class OtherClassPathTest {
     private static final String GROUP = "b5a1e6e0-0000-4000-8000-000000000001";
-    private static final ClassLoader OTHER = new OtherClassPath();
+    private static final ClassLoader OTHER = new OtherClassPath("io.micrometer.");
 
     private static List<String> problems;
     private static List<String> log;
 
     /** Loads this library and Ratis anew. The libraries that Ratis has shaded are shared, because they load native code. */
     private static final class OtherClassPath extends ClassLoader {
-        OtherClassPath() {
+        private final String missing;
+
+        OtherClassPath(String missing) {
             super(OtherClassPathTest.class.getClassLoader());
+            this.missing = missing;
         }
 
         @Override
         protected synchronized Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
-            if (name.startsWith("io.micrometer.")) {
+            if (name.startsWith(missing)) {
                 throw new ClassNotFoundException(name);
             }
             if (!name.matches("(io\\.filereplication|org\\.apache\\.ratis(?!\\.thirdparty))\\..*")) {
@@ -97,8 +101,15 @@ class OtherClassPathTest {
         }
     }
 
-    @BeforeAll
     @SuppressWarnings("unchecked")
+    private static List<String> runProgram(ClassLoader loader, Path directory) throws Exception {
+        return ((Callable<List<String>>) loader.loadClass(Program.class.getName())
+                        .getConstructor(Path.class, int.class, int.class)
+                        .newInstance(directory, FreePorts.next(), FreePorts.next()))
+                .call();
+    }
+
+    @BeforeAll
     static void run(@TempDir Path directory) throws Exception {
         ByteArrayOutputStream written = new ByteArrayOutputStream();
         PrintStream standardError = System.err;
@@ -106,10 +117,7 @@ class OtherClassPathTest {
         System.setErr(new PrintStream(written, true, UTF_8));
         Thread.currentThread().setContextClassLoader(OTHER);
         try {
-            problems = ((Callable<List<String>>) OTHER.loadClass(Program.class.getName())
-                            .getConstructor(Path.class, int.class, int.class)
-                            .newInstance(directory, FreePorts.next(), FreePorts.next()))
-                    .call();
+            problems = runProgram(OTHER, directory);
         } finally {
             Thread.currentThread().setContextClassLoader(before);
             System.setErr(standardError);
@@ -134,6 +142,13 @@ class OtherClassPathTest {
                         .singleElement()
                         .asString()
                         .contains("WARN"));
+    }
+
+    @Test
+    void withoutBouncyCastleTheBuildNamesTheJar(@TempDir Path directory) {
+        assertThatIllegalStateException()
+                .isThrownBy(() -> runProgram(new OtherClassPath("org.bouncycastle."), directory))
+                .withMessageContainingAll("bcprov-jdk18on", "bc-fips");
     }
 
     @Test
