@@ -94,7 +94,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
-    /** True after an entry of another state machine, which would later load a snapshot in this directory as its own. */
+    /** True after an entry of another state machine. */
     private volatile boolean isForeign;
 
     private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
@@ -347,9 +347,14 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /** Writes twice as many snapshots as Ratis triggers, so that there are always two when Ratis gets the index of the older one. */
     private void applied(long term, long index) {
         updateLastAppliedTermIndex(term, index);
-        if (getLifeCycleState() == LifeCycle.State.RUNNING && manifest.isSettled()) {
+        if (getLifeCycleState() == LifeCycle.State.RUNNING && isOwnGroup() && manifest.isSettled()) {
             snapshots.beginIfDue(manifest, term, Math.max(1, autoTriggerThreshold / 2));
         }
+    }
+
+    /** Returns false while the group may belong to another state machine, which would later load a snapshot in this directory as its own. */
+    private boolean isOwnGroup() {
+        return !isForeign && manifest.history() != null;
     }
 
     /**
@@ -365,7 +370,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
         boolean possible = getLifeCycleState() == LifeCycle.State.RUNNING
-                && !isForeign
+                && isOwnGroup()
                 && manifest.isSettled()
                 && manifest.appliedIndex() >= 0
                 && applied.getIndex() == manifest.appliedIndex();
