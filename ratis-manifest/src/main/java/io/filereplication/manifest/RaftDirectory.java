@@ -203,6 +203,11 @@ public final class RaftDirectory {
         return !hasEntry && !hasOwnSnapshot && foreign().isEmpty();
     }
 
+    /** The index before the first segment of the log; -1 if there is no segment. */
+    public long purgedIndex() {
+        return logStart == Long.MAX_VALUE ? -1 : logStart - 1;
+    }
+
     /** A sentence that names something which another state machine has written here; empty if there is nothing. */
     public Optional<String> foreign() {
         if (otherEntry != null) {

@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -146,10 +147,6 @@ final class GroupTable {
         reserved.put(id, root);
     }
 
-    private boolean hasRaftDirectory(RaftGroupId id) {
-        return NodeChecks.raftDirectories(shared.properties(), id).stream().anyMatch(Files::isDirectory);
-    }
-
     private synchronized void release(RaftGroupId id) {
         reserved.remove(id);
     }
@@ -180,25 +177,38 @@ final class GroupTable {
             throw new IllegalArgumentException(
                     "The registry has no state machine for your group " + id + ": call plugin.registry(id -> yours)");
         }
-        boolean isFound = server.get() == null && hasRaftDirectory(id);
-        if (!isFound) {
+        RaftDirectory found = server.get() == null ? stored(id) : null;
+        if (found == null) {
             throw new IllegalArgumentException("No files are replicated in group " + id + ": add it to the plugin");
         }
-        return LeftOverGroup.stateMachine();
+        return LeftOverGroup.stateMachine(
+                found.purgedIndex(),
+                found.foreign()
+                        .map(evidence ->
+                                evidence + ". To serve it, return its state machine in plugin.registry(id -> yours)")
+                        .orElse("It was not added to the plugin. To serve it, add it before the server is built"));
     }
 
     /** Throws {@link IllegalArgumentException} if another state machine has written this group's Raft directory. */
     void requireNotForeign(RaftGroupId id) {
+        Optional.ofNullable(stored(id)).flatMap(RaftDirectory::foreign).ifPresent(evidence -> {
+            throw new IllegalArgumentException(
+                    evidence + ". Nothing was changed. Pass that state machine to plugin.registry(id -> yours)");
+        });
+    }
+
+    /** Examines the group's Raft directory. Returns null if it has none. Ratis rejects a group that has several. */
+    private @Nullable RaftDirectory stored(RaftGroupId id) {
         for (Path directory : NodeChecks.raftDirectories(shared.properties(), id)) {
-            try {
-                RaftDirectory.examine(directory, shared.properties()).foreign().ifPresent(evidence -> {
-                    throw new IllegalArgumentException(evidence
-                            + ". Nothing was changed. Pass that state machine to plugin.registry(id -> yours)");
-                });
-            } catch (IOException e) {
-                throw new UncheckedIOException(e);
+            if (Files.isDirectory(directory)) {
+                try {
+                    return RaftDirectory.examine(directory, shared.properties());
+                } catch (IOException e) {
+                    throw new UncheckedIOException(e);
+                }
             }
         }
+        return null;
     }
 
     LocalServer server() {

@@ -1,6 +1,7 @@
 package io.filereplication.workaround;
 
 import java.io.IOException;
+import java.util.List;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.LeaderElectionManagementRequest;
@@ -9,9 +10,12 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.statemachine.impl.FileListSnapshotInfo;
 import org.apache.ratis.util.LifeCycle;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,17 +30,27 @@ public final class LeftOverGroup {
 
     private LeftOverGroup() {}
 
-    /** Returns a state machine that removes its group from the server. */
-    public static StateMachine stateMachine() {
+    /**
+     * Returns a state machine that removes its group from the server, and logs an error with {@code advice}.
+     *
+     * @param purgedIndex the index before the first entry of the log. Never more, because Ratis purges a log that ends before the snapshot
+     */
+    public static StateMachine stateMachine(long purgedIndex, String advice) {
         return new BaseStateMachine() {
+            /** Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group. */
+            @Override
+            public @Nullable SnapshotInfo getLatestSnapshot() {
+                return purgedIndex < 0 ? null : new FileListSnapshotInfo(List.of(), 0, purgedIndex);
+            }
+
             @Override
             public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
                 super.initialize(server, group, storage);
                 LeftOverGroup.LOG.error(
-                        "{}: group {} is on the disk, but was not added to the plugin, so this server does not serve it. To serve it, add "
-                                + "it before the server is built. To forget it, delete {}",
+                        "{}: group {} is on the disk, but this server does not serve it. {}. To forget it, delete {}",
                         server.getId(),
                         group,
+                        advice,
                         storage.getStorageDir().getRoot());
                 Thread remover = new Thread(() -> remove(server, group), server.getId() + "-" + group + "-remove");
                 remover.setDaemon(true);
