@@ -162,6 +162,14 @@ final class ExistingProgram implements AutoCloseable {
         return plugin.group(group);
     }
 
+    boolean campaignsForFiles() {
+        try {
+            return server.getDivision(files().id()).getInfo().isCandidate();
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     long count() {
         return counter.count.get();
     }

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -27,6 +28,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
@@ -299,6 +301,9 @@ class ExistingProgramIT {
         n1.startWithoutPlugin(preferring);
         n2.start(preferring, ExistingProgramIT::takeOver);
         await().atMost(TIMEOUT).until(() -> n2.files().manifest().appliedIndex() >= 0);
+        n2.close();
+        assertThat(n2.raft().resolve(id.getUuid() + "/sm")).isEmptyDirectory();
+        n2.start(preferring, ExistingProgramIT::takeOver);
 
         assertThat(increment(group)).isEqualTo(1);
 
@@ -325,5 +330,57 @@ class ExistingProgramIT {
         n2.start(group(n2));
 
         awaitProblem(n2, "changeMembers().add");
+    }
+
+    /** The file group may have a disk of its own, so the program's group can have a leader all the time. */
+    @Test
+    void aMemberThatLostItsLogAndOneThatNeverGotItDoNotElectEachOther() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        ExistingProgram n3 = member("n3");
+        RaftGroup group = group(n1, n2, n3);
+        n3.startWithoutPlugin(group);
+        n1.start(group);
+        n2.start(group);
+        put(n1, "a");
+        String ofFiles = n1.files().id().getUuid().toString();
+        stop();
+        FileUtils.deleteFully(n2.raft().resolve(ofFiles));
+        FileUtils.deleteFully(n2.directory.resolve("files"));
+        n1.start(group);
+        n3.start(group);
+        awaitProblem(n3, "for the log of their leader");
+        n1.close();
+
+        n2.start(group);
+        awaitProblem(n2, "a reply of n1");
+
+        // Now n2 cannot learn of the files, and campaigns.
+        setMembers(group(n2, n3), List.of(n2.peer, n3.peer), List.of());
+        await().atMost(TIMEOUT).until(() -> n2.campaignsForFiles());
+        await().during(Duration.ofSeconds(3)).until(() -> n2.files().manifest().appliedIndex() < 0);
+    }
+
+    /** Releases have always started with the directory of a group that the program has removed. */
+    @Test
+    void aStoredGroupForWhichTheRegistryHasNothingStaysAsItIs() throws Exception {
+        ExistingProgram n1 = member("n1");
+        for (int start = 0; start < 2; start++) {
+            n1.startWithoutPlugin(group(n1));
+            increment(group(n1));
+            n1.close();
+        }
+        // As Ratis purges the log after a snapshot.
+        Files.delete(RaftDirectory.list(n1.raft().resolve(id.getUuid() + "/current"), "log_0-*")
+                .get(0));
+        Map<Path, Integer> before = n1.stored();
+
+        n1.start(RaftGroup.valueOf(RaftGroupId.randomId(), n1.peer));
+        put(n1, "a");
+        n1.close();
+
+        assertThat(n1.stored()).containsAllEntriesOf(before);
+        n1.start(group(n1), text -> text.replace("data/files", "data/other"));
+        assertThat(increment(group(n1))).isEqualTo(3);
     }
 }

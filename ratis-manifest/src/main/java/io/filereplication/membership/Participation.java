@@ -84,6 +84,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
      *
      * @param division returns null until the server serves the group
      * @param isCurrent true once this process has applied everything that was committed before it started
+     * @param isEstablished true if an application's own server knows that another member has the group's log
      * @param onChange called after each check, without a lock. Must not block
      * @param time its workers may wait for a disk
      */
@@ -91,6 +92,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             Supplier<RaftServer.@Nullable Division> division,
             Manifest manifest,
             BooleanSupplier isCurrent,
+            BooleanSupplier isEstablished,
             Runnable onChange,
             Scheduler time,
             NodeLog log) {}
@@ -374,6 +376,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /** Returns true if this node must neither grant nor get votes. */
     private boolean abstains() {
+        if (host.isEstablished().getAsBoolean() && hasEmptyLog()) {
+            return true;
+        }
         LocalLog log = local;
         // The votes of a log without a history elect only the first leader of a new group, which must stay possible.
         boolean isNew = enrollment == null && log != null && standing.is(Kind.RECOVERING) && log.isEmpty();

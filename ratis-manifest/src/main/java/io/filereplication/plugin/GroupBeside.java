@@ -46,9 +46,10 @@ import org.slf4j.LoggerFactory;
  * each start, and this class has nothing to do.
  *
  * <p>Until then, this node polls the voters of the application's group, and {@link #decide} chooses the initial members. A silent voter
- * may have the only log of the file group, so a bootstrap awaits it without a timeout.
+ * may have the only log of the file group, so a bootstrap awaits it without a timeout. A node that knows of such a log neither campaigns nor
+ * votes while its own log is empty, because it may have lost its disk.
  *
- * <p>Thread-safe. One worker polls. Other threads only read {@link #problem}.
+ * <p>Thread-safe. One worker polls. Other threads only read {@link #problem} and {@link #isEstablished}.
  */
 final class GroupBeside {
     private static final Logger LOG = LoggerFactory.getLogger(GroupBeside.class);
@@ -56,6 +57,9 @@ final class GroupBeside {
     private static final Duration INTERVAL = Duration.ofSeconds(1);
     /** A shorter wait is part of every first start, and is not logged. */
     private static final Duration USUAL_WAIT = Duration.ofSeconds(10);
+
+    /** The first two entries of a log are the members and a writer session. */
+    private static final long FIRST_CHANGE_INDEX = 2;
 
     private static final String HIDDEN = ".without-log";
     /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
@@ -69,6 +73,8 @@ final class GroupBeside {
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
     private volatile boolean isPaused;
 
+    private volatile boolean isEstablished;
+
     /** The reply of a voter of the application's group about the file group. */
     sealed interface Reply {
         /** The voter does not serve the file group, or knows no members of it. */
@@ -77,10 +83,10 @@ final class GroupBeside {
         /** The voter does not serve the file group, and nothing listens at its data stream address. */
         record WithoutPlugin() implements Reply {}
 
-        /** The voter has initial members, but knows no committed entry. */
+        /** The voter has initial members, but knows no committed entry, and has no change in its log. */
         record Bootstrapping(List<RaftPeer> members) implements Reply {}
 
-        /** The voter has committed entries. {@code members} is empty if only a marker tells of it. */
+        /** The voter has entries that are or may be committed. {@code members} is empty if only a marker tells of it. */
         record Established(List<RaftPeer> members) implements Reply {}
 
         record Silent(String reason) implements Reply {}
@@ -90,7 +96,7 @@ final class GroupBeside {
         /** Takes part in a bootstrap. */
         record Start(List<RaftPeer> members) implements Decision {}
 
-        /** Waits for the log of an established group, and does not campaign until then. */
+        /** Waits for the log of an established group, and stays out of elections until then. */
         record Follow(List<RaftPeer> members) implements Decision {}
 
         record Wait(String reason) implements Decision {}
@@ -139,6 +145,11 @@ final class GroupBeside {
     /** The reason why this node is not in the file group yet, with the way out. */
     Optional<String> problem() {
         return problem;
+    }
+
+    /** Returns true if this process has found the file group on another member, and had no log of its own. */
+    boolean isEstablished() {
+        return isEstablished;
     }
 
     /** Call this once, when the plugin was started with its server. Never blocks. */
@@ -194,7 +205,8 @@ final class GroupBeside {
         if (isPaused) {
             if (division.getRaftConf().getLogEntryIndex() < 0) {
                 return Optional.of("The files beside " + ofApplication
-                        + " wait for the log of their leader. If the members that have them are down, start those");
+                        + " wait for the log of their leader. If the members that have them are down, start those."
+                        + " If a majority has lost them, recover a member that has them");
             }
             requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
                     ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
@@ -286,6 +298,13 @@ final class GroupBeside {
             return new Decision.Wait(
                     "for a voter that has them: start it, and call changeMembers().add there if this node is new");
         }
+        // Also if a voter is bootstrapping: it may have missed the first leader.
+        for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
+            if (reply.getValue() instanceof Reply.Silent silent) {
+                return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("
+                        + silent.reason() + "): start that member, or remove it from that group");
+            }
+        }
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
             if (reply.getValue() instanceof Reply.Bootstrapping first) {
                 return first.members().stream().anyMatch(peer -> peer.getId().equals(self))
@@ -293,12 +312,6 @@ final class GroupBeside {
                         : new Decision.Wait("for a leader, because " + reply.getKey()
                                 + " has begun them with former members: start those with the plugin, or restart "
                                 + reply.getKey());
-            }
-        }
-        for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
-            if (reply.getValue() instanceof Reply.Silent silent) {
-                return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("
-                        + silent.reason() + "): start that member, or remove it from that group");
             }
         }
         // Each failed election would put a stack trace into the log of the members without the plugin.
@@ -325,11 +338,15 @@ final class GroupBeside {
         List<RaftPeer> members = withRoles(
                 ProtoUtils.toRaftPeers(configuration.getPeersList()),
                 ProtoUtils.toRaftPeers(configuration.getListenersList()));
-        LogInfoProto log = info.getLogInfoProto();
-        if (log.hasCommitted() || log.hasLastSnapshot()) {
+        if (mayHaveCommits(info.getLogInfoProto())) {
             return new Reply.Established(members);
         }
         return configuration.getPeersCount() == 0 ? new Reply.Absent() : new Reply.Bootstrapping(members);
+    }
+
+    /** After a restart, a voter may not know which of its entries are committed. */
+    static boolean mayHaveCommits(LogInfoProto log) {
+        return log.hasCommitted() || log.hasLastSnapshot() || log.getLastEntry().getIndex() >= FIRST_CHANGE_INDEX;
     }
 
     private static boolean hasDataStream(RaftPeer voter) {
@@ -362,10 +379,11 @@ final class GroupBeside {
     }
 
     private void follow(RaftServer server, List<RaftPeer> members) throws IOException {
+        isEstablished = true;
         add(server, members);
         RaftServer.Division division = server.getDivision(id);
         if (division.getRaftConf().getPeer(server.getId()) != null) {
-            // Two members with empty logs would elect each other, and begin a second history.
+            // The only voter needs no vote to begin a second history.
             requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(
                     ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
             isPaused = true;

@@ -91,6 +91,7 @@ final class GroupRaft {
                         () -> stateMachine == null || stateMachine.getServer().isDone() ? context.division() : null,
                         manifest,
                         this::isCurrent,
+                        () -> beside != null && beside.isEstablished(),
                         onStandingChecked,
                         context.scheduler(),
                         context.log()),

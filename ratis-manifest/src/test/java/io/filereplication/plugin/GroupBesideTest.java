@@ -7,8 +7,10 @@ import io.filereplication.plugin.GroupBeside.Reply;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import org.apache.ratis.proto.RaftProtos.LogInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.junit.jupiter.api.Test;
 
 /** The members with which n1 starts the file group. {@code ExistingProgramIT} has real servers. */
@@ -44,10 +46,29 @@ class GroupBesideTest {
 
     @Test
     void takesPartInABootstrapThatListsIt() {
-        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2)), SILENT))
+        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2)), new Reply.Absent()))
                 .isEqualTo(new Decision.Start(List.of(N1, N2)));
         assertThat(decide(new Reply.Bootstrapping(List.of(N2, N3)), new Reply.Absent()))
                 .isInstanceOf(Decision.Wait.class);
+    }
+
+    /** This node may have lost its disk, and the bootstrapping one may have missed the first leader. */
+    @Test
+    void takesPartInNoBootstrapWhileAVoterIsSilent() {
+        assertThat(decide(new Reply.Bootstrapping(List.of(N1, N2, N3)), SILENT)).isInstanceOf(Decision.Wait.class);
+    }
+
+    /** A first leader that has reached nobody must not keep the others from voting. */
+    @Test
+    void aLogThatIsLongEnoughForAChangeCountsWithoutACommitIndex() {
+        assertThat(GroupBeside.mayHaveCommits(logUpTo(2))).isTrue();
+        assertThat(GroupBeside.mayHaveCommits(logUpTo(0))).isFalse();
+    }
+
+    private static LogInfoProto logUpTo(long index) {
+        return LogInfoProto.newBuilder()
+                .setLastEntry(TermIndex.valueOf(1, index).toProto())
+                .build();
     }
 
     /** Two members that have lost their disks must not elect each other. */
