@@ -71,6 +71,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Less than a tenth of the disk of {{ $labels.node }} is free"}
+      - alert: TrashOverflows
+        expr: increase(file_replication_trash_early_files_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Deleted files leave the trash of {{ $labels.node }} before their time, and cannot be restored there"}
       # With TLS from the secret, another secret ends the handshake before it is counted here. MemberDown then fires.
       - alert: SecretsDiffer
         expr: >-

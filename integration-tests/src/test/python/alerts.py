@@ -223,7 +223,7 @@ def network(fr, stack):
 
 
 def node(fr, stack):
-    trial = Trial(fr, stack, 1, "raft.server.snapshot.auto.trigger.threshold=2")
+    trial = Trial(fr, stack, 1, "raft.server.snapshot.auto.trigger.threshold=2\nfile.replication.trash.size=8KB")
     trial.start_all()
     snapshots = next(trial.home.glob("n1/raft/*/sm"))
     away = snapshots.rename(trial.home / "away")
@@ -233,6 +233,11 @@ def node(fr, stack):
     snapshots.unlink()
     away.rename(snapshots)
     trial.put("b", b"b")
+    trial.ends()
+
+    trial.put("large", bytes(16 << 10))
+    trial.fr("n1", "rm", "large")
+    trial.fires("TrashOverflows")
     trial.ends()
 
     # A snapshot of a newer build has a higher format after its magic, and ends with its SHA-256.

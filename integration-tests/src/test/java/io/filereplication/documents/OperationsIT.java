@@ -83,6 +83,11 @@ class OperationsIT {
                 fr rm reports/large --dir n1
                 while [ -e n1/files/reports/large ]; do sleep 1; done
                 """, "same reports/large n1 n2 n4\n"));
+        around.put("A file must go for good", List.of("""
+                echo 'a leaked password' | fr put - config/passwords.txt --dir n1 --copies 3
+                """, """
+                if grep -r 'a leaked password' n1 n2 n4; then exit 1; fi
+                """));
         around.put(FULL_DISK, List.of("""
                 for year in 2019 2020 2021; do
                   head -c 20000000 /dev/urandom > archive/$year

@@ -7,18 +7,22 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
+import io.filereplication.status.NodeStatus;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(
         name = "du",
-        description =
-                "Sums up the registered files of a directory and of its subdirectories, by this node's manifest. The total comes last.",
+        description = {
+            "Sums up the registered files of a directory and of its subdirectories, by this node's manifest. The total comes last.",
+            "Without PATH, also shows this node's trash: on the standard error, or with --json in the total."
+        },
         mixinStandardHelpOptions = true)
 final class DuCommand extends ControlCommand {
     /** The directories of the last file, innermost first. The files of a directory are adjacent in path order. */
@@ -36,6 +40,8 @@ final class DuCommand extends ControlCommand {
             defaultValue = "1",
             description = "How many levels of subdirectories to show; 0: only the total. Default: ${DEFAULT-VALUE}.")
     private int depth = 1;
+
+    private NodeStatus.@Nullable Trash trash;
 
     DuCommand(Streams streams) {
         super(streams);
@@ -77,8 +83,14 @@ final class DuCommand extends ControlCommand {
             if (name != null && !name.isDirectory() && total.files == 0) {
                 throw RegisteredFiles.notFound(name);
             }
+            trash = name == null ? new RegisteredFiles(client, streams).status().trash() : null;
         }
         open.forEach(this::print);
+        if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
+            streams.err()
+                    .println("The trash has another " + Amounts.size(trash.bytes()) + " in " + Amounts.files(trash.files())
+                            + ", the oldest for " + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
+        }
         streams.requireWritten();
         return ExitCode.OK.number();
     }
@@ -101,6 +113,9 @@ final class DuCommand extends ControlCommand {
             json.put("path", sum.path);
             json.put("files", sum.files);
             json.put("size_bytes", sum.bytes);
+            if (sum.path.isEmpty()) {
+                json.put("trash", GroupStatus.json(trash));
+            }
             streams.out().println(Json.text(json));
         } else {
             streams.out()

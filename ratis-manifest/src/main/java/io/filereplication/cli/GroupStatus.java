@@ -76,7 +76,7 @@ final class GroupStatus {
         Table table = new Table()
                 .row(
                         "MEMBER", "ROLE", "TERM", "APPLIED", "LAG", "READY", "FILES", "BYTES", "MISSING", "OLDEST",
-                        "ADDRESS");
+                        "ADDRESS", "TRASH");
         group.nodes()
                 .forEach((id, node) -> table.row(
                         id.value(),
@@ -89,7 +89,8 @@ final class GroupStatus {
                         Amounts.size(node.bytes()),
                         missing(node),
                         node.statistic("missing") == 0 ? "-" : Amounts.millis(node.statistic("oldest_missing_age_ms")),
-                        group.address(id).orElse("-")));
+                        group.address(id).orElse("-"),
+                        Amounts.trash(node.trash())));
         group.silent()
                 .keySet()
                 .forEach(id -> table.row(
@@ -103,7 +104,8 @@ final class GroupStatus {
                         "-",
                         "-",
                         "-",
-                        group.address(id).orElse("-")));
+                        group.address(id).orElse("-"),
+                        "-"));
         List<String> lines = new ArrayList<>();
         if (writes != null || !name.isEmpty()) {
             lines.add((name.isEmpty() ? "This group" : "Group " + name)
@@ -206,7 +208,19 @@ final class GroupStatus {
                         .toList());
         json.put("statistics", node.statistics());
         json.put("address", group.address(node.id()).orElse(null));
+        json.put("trash", json(node.trash()));
         return json;
+    }
+
+    static @Nullable Map<String, Object> json(NodeStatus.@Nullable Trash trash) {
+        return trash == null
+                ? null
+                : ordered(
+                        "files", trash.files(),
+                        "size_bytes", trash.bytes(),
+                        "oldest_age_ms", trash.oldestAgeMillis(),
+                        "max_bytes", trash.maxBytes(),
+                        "early_files", trash.earlyFiles());
     }
 
     private static Map<String, Object> ordered(@Nullable Object... namesAndValues) {

@@ -12,8 +12,12 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryPageProto;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.status.StatusMessages;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
@@ -77,6 +81,15 @@ final class RegisteredFiles {
     /** Waits until the node has applied everything that is committed, so that a change misses no file. */
     void awaitCurrent() throws CommandFailure, IOException {
         inventory(InventoryProto.getDefaultInstance(), file -> {});
+    }
+
+    /** The status of the node itself. */
+    NodeStatus status() throws CommandFailure {
+        List<MemberProto> replies = new ArrayList<>();
+        client.run(
+                RequestProto.newBuilder().setStatus(MembersProto.getDefaultInstance()).build(),
+                reply -> replies.add(reply.getMember()));
+        return StatusMessages.decodeNode(replies.get(0).getStatus());
     }
 
     @Nullable

@@ -19,7 +19,8 @@ import picocli.CommandLine.Option;
         name = "status",
         description = {
             "Says if writes go on, and shows the members of the group: address, role, log index applied, lag, readiness, missing files, problems, failures.",
-            "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing."
+            "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing.",
+            "TRASH is the size of the deleted and replaced files that it can restore, with the age of the oldest."
         },
         mixinStandardHelpOptions = true)
 final class StatusCommand extends ControlCommand {

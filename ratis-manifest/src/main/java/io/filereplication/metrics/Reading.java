@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.manifest.ManifestStatistics;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.wire.ProofFailure;
 import java.util.Map;
 
@@ -37,8 +38,8 @@ public record Reading(
     public record Members(
             boolean isLeader, boolean hasLeader, int voters, int votersResponding, Map<NodeId, Boolean> responding) {}
 
-    /** The build of this node, and the disk of its files. Both sizes are 0 until they are known. */
-    public record Host(String version, long freeBytes, long diskBytes) {}
+    /** The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known. */
+    public record Host(String version, long freeBytes, long diskBytes, NodeStatus.Trash trash) {}
 
     /**
      * The readiness of this node, as reported by the puller.

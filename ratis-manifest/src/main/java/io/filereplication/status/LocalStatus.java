@@ -17,6 +17,7 @@ import io.filereplication.time.Ticker;
 import io.filereplication.workaround.PrivateAccess;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -162,7 +163,16 @@ public final class LocalStatus {
                 now.freeBytes(),
                 now.totalBytes(),
                 received,
-                puller.transfers(NodeStatus.MAX_TRANSFERS));
+                puller.transfers(NodeStatus.MAX_TRANSFERS),
+                trash());
+    }
+
+    public NodeStatus.Trash trash() {
+        LocalFiles.TrashStatus trash = files.trash();
+        Instant oldest = trash.oldest();
+        long ageMillis = oldest == null ? 0 : Duration.between(oldest, Instant.now()).toMillis();
+        return new NodeStatus.Trash(
+                trash.files(), trash.bytes(), Math.max(0, ageMillis), trash.maxBytes(), trash.earlyFiles());
     }
 
     private RaftServer.@Nullable Division division() {

@@ -153,6 +153,7 @@ public record NodeStatus(
      * @param diskBytes size of the disk; 0 until it is known
      * @param received bytes received from each member since the process began
      * @param transfers the large files that the node is receiving, at most {@value #MAX_TRANSFERS}
+     * @param trash the node's trash, or null if the node has release 0.3.0 or older
      */
     public record ProcessStatus(
             String version,
@@ -160,7 +161,19 @@ public record NodeStatus(
             long freeBytes,
             long diskBytes,
             Map<NodeId, Long> received,
-            List<Transfer> transfers) {
+            List<Transfer> transfers,
+            @Nullable Trash trash) {
+        /** A process that does not report its trash. */
+        public ProcessStatus(
+                String version,
+                Duration uptime,
+                long freeBytes,
+                long diskBytes,
+                Map<NodeId, Long> received,
+                List<Transfer> transfers) {
+            this(version, uptime, freeBytes, diskBytes, received, transfers, null);
+        }
+
         /** A process without transfers. */
         public ProcessStatus(
                 String version, Duration uptime, long freeBytes, long diskBytes, Map<NodeId, Long> received) {
@@ -173,6 +186,21 @@ public record NodeStatus(
             received = Map.copyOf(received);
             transfers = List.copyOf(transfers);
         }
+    }
+
+    /**
+     * The deleted and replaced files that a node can restore.
+     *
+     * @param bytes the sum of their sizes
+     * @param oldestAgeMillis the time since the oldest of them lost its path; 0 if there is none
+     * @param maxBytes the limit of the size, against which files count in blocks of 4 KiB; 0 if the trash is off
+     * @param earlyFiles the files that have left before their time since the process began, because of that limit or for free space
+     */
+    public record Trash(long files, long bytes, long oldestAgeMillis, long maxBytes, long earlyFiles) {}
+
+    /** Returns the node's trash, or null if the node has release 0.3.0 or older. */
+    public @Nullable Trash trash() {
+        return process == null ? null : process.trash();
     }
 
     /** A missing version, the number of failed attempts, and the reason of the last failure. */

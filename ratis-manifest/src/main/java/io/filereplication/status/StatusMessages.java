@@ -15,6 +15,7 @@ import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
+import io.filereplication.status.proto.StatusProtocol.TrashProto;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -152,6 +153,15 @@ public final class StatusMessages {
                     .setUptimeMillis(process.uptime().toMillis())
                     .setFreeBytes(process.freeBytes())
                     .setDiskBytes(process.diskBytes());
+            NodeStatus.Trash trash = process.trash();
+            if (trash != null) {
+                sent.getTrashBuilder()
+                        .setFiles(trash.files())
+                        .setBytes(trash.bytes())
+                        .setOldestAgeMillis(trash.oldestAgeMillis())
+                        .setMaxBytes(trash.maxBytes())
+                        .setEarlyFiles(trash.earlyFiles());
+            }
             process.received().forEach((peer, bytes) -> sent.putReceived(peer.value(), bytes));
             process.transfers()
                     .forEach(transfer -> sent.addTransfersBuilder()
@@ -222,7 +232,17 @@ public final class StatusMessages {
                                 transfer.getSourcesList().stream()
                                         .map(NodeId::of)
                                         .toList()))
-                        .toList());
+                        .toList(),
+                message.hasTrash() ? trash(message.getTrash()) : null);
+    }
+
+    private static NodeStatus.Trash trash(TrashProto message) {
+        return new NodeStatus.Trash(
+                message.getFiles(),
+                message.getBytes(),
+                message.getOldestAgeMillis(),
+                message.getMaxBytes(),
+                message.getEarlyFiles());
     }
 
     static ByteString encode(MemberLog log) {

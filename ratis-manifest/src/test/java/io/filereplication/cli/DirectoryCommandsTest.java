@@ -121,8 +121,18 @@ class DirectoryCommandsTest {
                 .isEqualTo("{\"member\":\"n1\",\"outcome\":\"emptied\",\"files\":0,\"size_bytes\":0,"
                         + "\"remaining_files\":0,\"reason\":null}\n");
         assertThat(ask("restore", "--list", "trash/").out()).hasLineCount(2);
+        Said du = ask("du", "--depth=0").succeeds();
+        assertThat(du.out()).hasLineCount(1).endsWith("  .\n");
+        assertThat(du.err()).startsWith("The trash has another ");
+        assertThat(ask("status").out()).containsPattern("TRASH\nn1 .* \\d.*B \\(.*s\\)\n");
+        JsonObject trash = ask("du", "--depth=0", "--json").json().get(0).getAsJsonObject("trash");
+        assertThat(trash.get("size_bytes").getAsLong()).isGreaterThanOrEqualTo(30);
+        assertThat(trash.get("oldest_age_ms").getAsLong()).isPositive();
+
         ask("trash", "empty").succeeds();
         assertThat(ask("restore", "--list").out()).isEmpty();
+        assertThat(ask("du").err()).isEmpty();
+        assertThat(ask("status", "--json").out()).contains("\"trash\":{\"files\":0,\"size_bytes\":0,\"oldest_age_ms\":0,");
     }
 
     @Test

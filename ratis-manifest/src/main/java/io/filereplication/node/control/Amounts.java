@@ -1,6 +1,8 @@
 package io.filereplication.node.control;
 
+import io.filereplication.status.NodeStatus;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** Formats sizes and durations for people. */
 public final class Amounts {
@@ -26,6 +28,17 @@ public final class Amounts {
     /** Formats a number of files, such as {@code 1 file}. */
     public static String files(long count) {
         return count + (count == 1 ? " file" : " files");
+    }
+
+    /** Formats the size of a trash with the age of its oldest file, such as {@code 1.5 MiB (2h 5m)}. Null is the trash of an older build. */
+    public static String trash(NodeStatus.@Nullable Trash trash) {
+        if (trash == null) {
+            return "-";
+        }
+        if (trash.files() == 0) {
+            return trash.maxBytes() == 0 ? "off" : "empty";
+        }
+        return size(trash.bytes()) + " (" + millis(trash.oldestAgeMillis()) + ")";
     }
 
     public static String millis(long millis) {

@@ -155,7 +155,7 @@ record StatusPage(
                         {}</ul>
                         <h2>Members</h2>
                         <table class="members">
-                        <thead><tr><th>Member<th>Role<th>Last contact<th>Log<th>Files<th>Missing<th>Free space<th>Version<th>Up</tr></thead>
+                        <thead><tr><th>Member<th>Role<th>Last contact<th>Log<th>Files<th>Missing<th>Trash (oldest)<th>Free space<th>Version<th>Up</tr></thead>
                         <tbody>
                         {}{}</tbody></table>
                         {}<h2>Transfers</h2>
@@ -206,6 +206,7 @@ record StatusPage(
                 UNKNOWN,
                 UNKNOWN,
                 UNKNOWN,
+                UNKNOWN,
                 UNKNOWN);
     }
 
@@ -223,6 +224,7 @@ record StatusPage(
                         : lag == 0 ? "up to date" : String.format(Locale.ROOT, "%,d behind", lag),
                 String.format(Locale.ROOT, "%,d (%s)", node.files(), Amounts.size(node.bytes())),
                 missing == 0 ? "none" : String.format(Locale.ROOT, "%,d (%s)", missing, missingSize(node)),
+                node.trash() == null ? UNKNOWN : Amounts.trash(node.trash()),
                 process.filter(known -> known.diskBytes() > 0)
                         .map(known -> Amounts.size(known.freeBytes()) + " of " + Amounts.size(known.diskBytes()))
                         .orElse(UNKNOWN),
@@ -233,7 +235,7 @@ record StatusPage(
     }
 
     private Html row(NodeId id, State state, String... cells) {
-        String[] labels = {"Role", "Last contact", "Log", "Files", "Missing", "Free space", "Version", "Up"};
+        String[] labels = {"Role", "Last contact", "Log", "Files", "Missing", "Trash (oldest)", "Free space", "Version", "Up"};
         List<Html> rest = new ArrayList<>();
         for (int i = 0; i < labels.length; i++) {
             Html none = new Html(cells[i].equals(UNKNOWN) ? " class=\"none\"" : "");
