@@ -3,6 +3,7 @@ package io.filereplication.client;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.disk.Names;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Manifest;
 import java.time.Instant;
@@ -18,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * nodes without an endpoint.
  */
 public final class S3Files {
-    private static final String MARKERS = ".s3-markers/";
+    private static final String MARKERS = Names.S3_MARKERS;
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
     private static final Pattern DESCRIPTION = Pattern.compile("s3\\.(etag|z?\\d+)");
     private static final String TIME = "s3.time";

@@ -16,6 +16,8 @@ public final class Names {
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
+    /** Prefix of the registered files that stand for the buckets and folders of S3. No user has put them, so the trash does not take them. */
+    public static final String S3_MARKERS = ".s3-markers/";
     /** Prefix of a kept file that another program wrote. */
     public static final String FOREIGN = "foreign-";
 

@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.disk.Names;
 import java.time.Instant;
 import java.util.List;
@@ -10,12 +11,13 @@ import java.util.function.Predicate;
 /**
  * A kept file that has lost its path.
  *
- * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, for the old path of a moved
+ * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, a marker of S3, the old path of a moved
  *     file, and after the trash was emptied
  */
 record Removed(DeletedFile file, boolean isLost) {
     Removed {
-        isLost = isLost && !file.entry().path().isHidden();
+        FilePath path = file.entry().path();
+        isLost = isLost && !path.isHidden() && !path.startsWith(Names.S3_MARKERS);
     }
 
     /** Describes the files {@code old}, which lose their paths in one step with the arrival of others. */

@@ -150,6 +150,7 @@ final class TrashTest {
         lose("lost", SMALL);
         settle();
         lose(FilePath.HIDDEN_PREFIX + "part", SMALL);
+        lose(".s3-markers/shop/_", new byte[0]);
         FileEntry old = put("old", SMALL);
         change(List.of(entry("new", SMALL, old.createdAt())), SMALL, old);
         assertThat(listed()).containsExactly("lost");
