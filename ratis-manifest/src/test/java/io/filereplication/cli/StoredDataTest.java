@@ -1,5 +1,8 @@
 package io.filereplication.cli;
 
+import io.filereplication.disk.Names;
+import io.filereplication.Sha256;
+import io.filereplication.FilePath;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -52,6 +55,9 @@ class StoredDataTest {
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
+    /** 0.3.0 also kept the old path of a moved file. The trash does not, because the new path has the file. */
+    private static final String MOVED_AWAY = "copy.bin";
+
     private static final List<String> NODES = List.of("n1", "n2", "n3");
 
     @TempDir
@@ -79,7 +85,10 @@ class StoredDataTest {
                 RunningNode n2 = start("n2", hasS3);
                 RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId("n3")) {
             assertThat(held.isValid()).isTrue();
-            List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json")));
+            List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json"))).stream()
+                    .filter(file -> !file.get("path").getAsString().equals(MOVED_AWAY))
+                    .toList();
+            theDeletedFilesMoveToTheTrash(deleted);
             on("n2", "restore", paths(deleted)).succeeds();
             awaitAllFiles();
 
@@ -104,7 +113,7 @@ class StoredDataTest {
             assertThat(statistic("n3", "resumed_bytes"))
                     .as("the half received file continues")
                     .isPositive();
-            assertThat(statistic("n1", "pulled")).as("n1 had every file").isLessThanOrEqualTo(deleted.size());
+            assertThat(statistic("n1", "pulled")).as("n1 had every file but the restored ones and new/n2").isLessThanOrEqualTo(deleted.size() + 1);
 
             for (String node : NODES) {
                 put(node, "written by " + node);
@@ -126,6 +135,24 @@ class StoredDataTest {
                 theUploadIsCompleted();
             }
         }
+    }
+
+    /** Emptying a part of the trash ends the round at once, for which the files of the older build wait. */
+    private void theDeletedFilesMoveToTheTrash(List<JsonObject> deleted) {
+        put("n2", "ends the round");
+        json("n2", "rm", "new/n2");
+        Said.run("", List.of("trash", "empty", "--dir", home.resolve("n2").toString(), "new/n2")).succeeds();
+        await("the deleted files have left kept/").atMost(TIMEOUT).until(() -> {
+            try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
+                return kept.noneMatch(file -> deleted.stream()
+                        .anyMatch(old -> file.getFileName()
+                                .toString()
+                                .equals(Names.of(
+                                        FilePath.of(old.get("path").getAsString()),
+                                        Sha256.parse(old.get("sha256").getAsString())))));
+            }
+        });
+        assertThat(contents(json("n2", "restore", "--list"))).isEqualTo(contents(deleted));
     }
 
     private void isRestored(String prefix, Path backup) {
