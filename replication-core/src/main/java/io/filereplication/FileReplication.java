@@ -201,7 +201,8 @@ public interface FileReplication {
     CompletableFuture<Void> awaitCurrent();
 
     /**
-     * Completes when a verified copy of {@code path} is on this node's disk. This node pulls the file before those that nobody waits for. Fails with
+     * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it. This node pulls
+     * the file before those that nobody waits for, and hashes it again if another program has touched it. Fails with
      * {@link java.util.concurrent.TimeoutException} after {@code timeout}.
      */
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);

@@ -1,10 +1,9 @@
 package io.filereplication.client;
 
-import io.filereplication.EmptiedTrash;
-import java.util.stream.Stream;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
+import io.filereplication.EmptiedTrash;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
@@ -39,6 +38,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -279,16 +279,56 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     @Override
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
         long nanos = TimeUnit.NANOSECONDS.convert(timeout);
+        CompletableFuture<FileEntry> done = new CompletableFuture<>();
         FileEntry registered = node.manifest().get(path);
         if (registered != null && !closed && node.files().isPublished(registered)) {
-            // Otherwise a short timeout could end before a worker has completed the future.
-            return node.handOver(CompletableFuture.completedFuture(registered));
+            // The timeout begins after the check, so that a short one does not fail for a file that is here.
+            node.application().execute(() -> {
+                completeIfReadable(registered, done);
+                var unused = done.orTimeout(nanos, TimeUnit.NANOSECONDS);
+            });
+            return node.handOver(done);
         }
         Lsn atLeast = registered == null ? new Lsn(0, 0) : registered.contentLsn();
         if (registered != null) {
             node.puller().hurry(registered);
         }
-        return node.handOver(node.puller().awaitLocal(path, atLeast).orTimeout(nanos, TimeUnit.NANOSECONDS));
+        checkOnArrival(node.puller().awaitLocal(path, atLeast), done);
+        return node.handOver(done.orTimeout(nanos, TimeUnit.NANOSECONDS));
+    }
+
+    private void checkOnArrival(CompletableFuture<FileEntry> arrival, CompletableFuture<FileEntry> done) {
+        var unused = done.whenComplete((entry, failure) -> arrival.cancel(false));
+        unused = arrival.whenCompleteAsync(
+                (entry, failure) -> {
+                    if (failure == null) {
+                        completeIfReadable(entry, done);
+                    } else {
+                        done.completeExceptionally(failure);
+                    }
+                },
+                node.application());
+    }
+
+    /** Opens the file as a reader does, because the journal also lists a file that another program has touched, or whose digests are lost. */
+    private void completeIfReadable(FileEntry entry, CompletableFuture<FileEntry> done) {
+        try {
+            Opening opening = node.files().open(entry.path(), entry.sha256(), entry.sizeBytes());
+            if (opening instanceof Opening.Opened opened) {
+                opened.file().close();
+                done.complete(entry);
+                return;
+            }
+            FileEntry registered = node.manifest().get(entry.path());
+            if (registered == null || !registered.hasContentOf(entry)) {
+                // The file was here, and has been replaced or deleted since.
+                done.complete(entry);
+            } else if (!done.isDone()) {
+                checkOnArrival(node.puller().awaitVerified(registered), done);
+            }
+        } catch (StorageException | RuntimeException e) {
+            done.completeExceptionally(e);
+        }
     }
 
     @Override

@@ -417,6 +417,13 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return future;
     }
 
+    /** Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is damaged. */
+    public CompletableFuture<FileEntry> awaitVerified(FileEntry entry) {
+        CompletableFuture<FileEntry> future = waiters.await(entry.path(), entry.contentLsn());
+        var unused = verifySoon(entry);
+        return future;
+    }
+
     /** Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is unwanted. Never blocks. */
     public void hurry(FileEntry entry) {
         // A switch publishes a kept file, so this order cannot miss the bytes.
