@@ -5,10 +5,10 @@ groups:
     rules:
       # A dead node exports nothing. The other members report it, and Prometheus remembers it for a day.
       - alert: WritesStopped
-        expr: max by (job, group) (file_replication_has_leader) == 0
+        expr: max by (job, group) (file_replication_has_leader) == 0 or max by (job, group) (file_replication_writes_failing) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Writes have stopped: no node has a leader"}
+        annotations: {summary: "Writes have stopped: no node has a leader, or the writes of a node fail"}
       - alert: GroupSilent
         expr: group by (job, group) (last_over_time(file_replication_voters[1d])) unless group by (job, group) (file_replication_voters)
         for: 1m

@@ -22,11 +22,13 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
+import org.jspecify.annotations.Nullable;
 
 /** A cluster of nodes in one group. Not thread-safe. */
 public final class ManifestCluster implements AutoCloseable {
@@ -149,11 +151,25 @@ public final class ManifestCluster implements AutoCloseable {
                 properties,
                 new Parameters(),
                 scheduler::executeSoon);
-        Writer writer = new Writer(self, UUID.randomUUID(), manifest(number), client, scheduler, settings);
+        Writer writer = new Writer(
+                self,
+                UUID.randomUUID(),
+                manifest(number),
+                client.log(() -> leaderKnownTo(number)),
+                scheduler,
+                settings);
         opened.add(writer);
         opened.add(client);
         writer.start();
         return writer;
+    }
+
+    private @Nullable RaftPeerId leaderKnownTo(int number) {
+        try {
+            return node(number).isRunning() ? division(number).getInfo().getLeaderId() : null;
+        } catch (IOException e) {
+            return null;
+        }
     }
 
     /** Number of the leader, or -1 if there is none. */

@@ -137,26 +137,6 @@ class ManifestGroupsIT {
                 .untilAsserted(() -> assertThat(cluster.manifest(old).count()).isEqualTo(files));
     }
 
-    /** A leader that does not understand the log must hand over the lead. */
-    @Test
-    void aLeaderCanHandOverTheLead() throws Exception {
-        int first = start(3);
-        NodeId self = NodeId.of(cluster.node(first).peer().getId().toString());
-        try (GroupClient client = new GroupClient(
-                self,
-                cluster.raftGroup().getGroupId(),
-                () -> cluster.raftGroup().getPeers(),
-                ManifestCluster.properties(20),
-                new Parameters(),
-                scheduler::executeSoon)) {
-            int second = (first + 1) % 3;
-            client.handOver(NodeId.of(cluster.node(second).peer().getId().toString()));
-
-            await().atMost(TIMEOUT).until(() -> cluster.leader() == second);
-        }
-        commit(writer(first), register("after"));
-    }
-
     @Test
     void aBadEntryNeverReachesTheLog() throws Exception {
         start(1);
@@ -192,8 +172,13 @@ class ManifestGroupsIT {
                             ManifestCluster.properties(20),
                             new Parameters(),
                             scheduler::executeSoon);
-                    Writer writer =
-                            new Writer(self, UUID.randomUUID(), its, client, scheduler, WriterSettings.defaults())) {
+                    Writer writer = new Writer(
+                            self,
+                            UUID.randomUUID(),
+                            its,
+                            client.log(node.peer()::getId),
+                            scheduler,
+                            WriterSettings.defaults())) {
                 writer.start();
                 commit(writer, register("in-the-second"));
             }

@@ -4,19 +4,27 @@ import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.time.Backoff;
+import io.filereplication.time.Ticker;
 import io.filereplication.tls.TlsProbe;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.net.UnknownHostException;
+import java.time.Duration;
 import java.util.Collection;
-import java.util.Comparator;
-import java.util.List;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -31,13 +39,14 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
-import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
-import org.apache.ratis.retry.RetryPolicies;
-import org.apache.ratis.retry.RetryPolicy;
+import org.apache.ratis.protocol.exceptions.StateMachineException;
+import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.util.TimeDuration;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.util.IOUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -45,21 +54,27 @@ import org.slf4j.LoggerFactory;
 /**
  * Sends requests to the current members of the group: log entries to the leader, queries to a given member.
  *
- * <p>Creates a new {@link RaftClient} when members or their addresses have changed, and after a failure that leaves the client unusable.
- * Ratis 3.3.0 remembers the last leader of a group for a minute, for all clients of a process. So a client that replaces a failed one
- * starts with another member.
+ * <p>Creates a new {@link RaftClient} when members or their addresses have changed. Uses only its connections: Ratis's own search for the
+ * leader waits for a timeout at a leader that is gone, and then for the connection to close.
+ *
+ * <p>The connection to a member is replaced once when it breaks, however many requests fail with it. After timeouts it is replaced at growing
+ * intervals, because a TLS handshake on a starved machine takes longer than a request may.
  *
  * <p>Thread-safe. Holds no lock while a client is created, used or closed.
  */
 @SuppressWarnings("ReferenceEquality") // Compares clients by identity.
-public final class GroupClient implements Writer.Log, MemberTransport, AutoCloseable {
+public final class GroupClient implements MemberTransport, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(GroupClient.class);
-    /** Few retries, only to find the leader. The caller retries failed requests. */
-    private static final RetryPolicy FEW =
-            RetryPolicies.retryUpToMaximumCountWithFixedSleep(20, TimeDuration.valueOf(50, TimeUnit.MILLISECONDS));
+    /** A proposal is repeated for this long under one call id, so that a slow leader appends it once. */
+    private static final Duration PROPOSAL_TIMEOUT = Duration.ofSeconds(10);
+    /** Pauses between the requests of a proposal to one leader. A new leader ends the pause. */
+    private static final Backoff RETRIES = new Backoff(Duration.ofMillis(10), Duration.ofMillis(250));
+
+    private static final long LEADER_POLL_MILLIS = 10;
+    /** A timeout replaces a connection that has had no reply for this long. Grows with each replacement, until a reply comes. */
+    private static final Backoff SILENCE = new Backoff(Duration.ofSeconds(3), Duration.ofSeconds(12));
 
     private static final long ANY_INDEX = -1;
-    private static final long TRANSFER_TIMEOUT_MILLIS = 3_000;
 
     private final NodeId self;
     private final RaftGroupId group;
@@ -69,25 +84,24 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     private final Function<String, Optional<String>> tlsDifference;
 
     private final Executor worker;
+    private final Ticker time;
 
     private @Nullable Connected current;
-    private int failed;
     private boolean closed;
 
-    private record Connected(RaftClient client, Set<String> members) {}
+    private record Connected(RaftClient client, Set<String> members, Map<RaftPeerId, Connection> connections) {}
 
     /** Creates Ratis clients. */
     @FunctionalInterface
     interface Factory {
-        /** Creates a client that tries {@code first} as the leader; null: the leader that Ratis remembers. */
-        RaftClient connect(Collection<RaftPeer> peers, @Nullable RaftPeerId first);
+        RaftClient connect(Collection<RaftPeer> peers);
     }
 
     /**
      * Creates a client of {@code group} on the node {@code self}.
      *
      * @param members returns the current voters and listeners
-     * @param worker closes clients and broken connections, which may block
+     * @param worker waits for the replies to proposals, and closes clients and connections. Each task may block for seconds
      */
     public GroupClient(
             NodeId self,
@@ -100,15 +114,14 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                 self,
                 group,
                 members,
-                (peers, first) -> RaftClient.newBuilder()
+                peers -> RaftClient.newBuilder()
                         .setRaftGroup(RaftGroup.valueOf(group, peers))
-                        .setLeaderId(first)
                         .setProperties(properties)
                         .setParameters(parameters)
-                        .setRetryPolicy(FEW)
                         .build(),
                 new TlsProbe(parameters, System::nanoTime)::difference,
-                worker);
+                worker,
+                System::nanoTime);
     }
 
     GroupClient(
@@ -117,39 +130,81 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
             Supplier<Collection<RaftPeer>> members,
             Factory factory,
             Function<String, Optional<String>> tlsDifference,
-            Executor worker) {
+            Executor worker,
+            Ticker time) {
         this.self = self;
         this.group = group;
         this.members = members;
         this.factory = factory;
         this.tlsDifference = tlsDifference;
         this.worker = worker;
+        this.time = time;
     }
 
-    @Override
-    public ByteString propose(ByteString entry) throws IOException {
-        RaftClient client = client();
-        try {
-            RaftClientReply reply = client.io().send(Message.valueOf(entry));
-            if (!reply.isSuccess()) {
-                throw reply.getException();
+    /**
+     * Returns the group's log. A proposal goes to {@code leader}, and moves on as soon as that changes.
+     *
+     * @param leader returns the leader that this node's server follows, or null. Must not block
+     */
+    public Writer.Log log(Supplier<@Nullable RaftPeerId> leader) {
+        return entry -> {
+            try {
+                return propose(entry, leader);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new InterruptedIOException("A proposal to group " + group + " was interrupted");
             }
-            return reply.getMessage().getContent();
-        } catch (IOException e) {
-            for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-                if (cause instanceof AlreadyClosedException || cause instanceof GroupMismatchException) {
-                    giveUp(client);
+        };
+    }
+
+    private ByteString propose(ByteString entry, Supplier<@Nullable RaftPeerId> leader)
+            throws IOException, InterruptedException {
+        long callId = CallId.getAndIncrement();
+        long begun = time.nanoTime();
+        Duration pause = Duration.ZERO;
+        while (true) {
+            Connected connected = connected();
+            RaftPeerId target = leader.get();
+            Connection connection =
+                    target == null ? null : connected.connections().get(target);
+            BooleanSupplier isReplaced = () -> !Objects.equals(target, leader.get());
+            IOException failure;
+            try {
+                if (connection == null) {
+                    throw new IOException("Group " + group + " has no leader");
                 }
+                RaftClientReply reply = await(connection.write(callId, entry), isReplaced);
+                if (reply.isSuccess()) {
+                    return reply.getMessage().getContent();
+                }
+                failure = reply.getException();
+            } catch (IOException e) {
+                failure = e;
             }
-            throw e;
+            if (failure instanceof StateMachineException || time.nanoTime() - begun >= PROPOSAL_TIMEOUT.toNanos()) {
+                throw failure;
+            }
+            pause = RETRIES.after(pause);
+            for (long left = pause.toMillis(); left > 0 && !isReplaced.getAsBoolean(); left -= LEADER_POLL_MILLIS) {
+                TimeUnit.MILLISECONDS.sleep(LEADER_POLL_MILLIS);
+            }
+            pause = isReplaced.getAsBoolean() ? Duration.ZERO : pause;
         }
     }
 
-    /** Transfers the leadership to {@code successor}, a voter. Blocks. */
-    public void handOver(NodeId successor) throws IOException {
-        RaftClientReply reply = client().admin().transferLeadership(RaftIds.peerId(successor), TRANSFER_TIMEOUT_MILLIS);
-        if (!reply.isSuccess()) {
-            throw reply.getException();
+    /** Polls, because an application's own state machine does not pass on Ratis's event of a new leader. */
+    private RaftClientReply await(CompletableFuture<RaftClientReply> reply, BooleanSupplier isReplaced)
+            throws IOException, InterruptedException {
+        while (true) {
+            try {
+                return reply.get(LEADER_POLL_MILLIS, TimeUnit.MILLISECONDS);
+            } catch (ExecutionException e) {
+                throw IOUtils.toIOException(e);
+            } catch (TimeoutException e) {
+                if (isReplaced.getAsBoolean() || isClosed()) {
+                    throw new IOException("The leader of group " + group + " has changed before it replied", e);
+                }
+            }
         }
     }
 
@@ -217,43 +272,135 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
     }
 
     private CompletableFuture<RaftClientReply> sendStaleRead(NodeId member, ByteString query) {
-        RaftClient client;
         try {
-            client = client();
-        } catch (IOException e) {
+            Connection connection = connected().connections().get(RaftIds.peerId(member));
+            if (connection == null) {
+                throw new IOException(member + " is not a member of group " + group);
+            }
+            return connection.read(query);
+        } catch (IOException | RuntimeException e) {
             return CompletableFuture.failedFuture(e);
         }
-        RaftClientRequest request = RaftClientRequest.newBuilder()
-                .setClientId(client.getId())
-                .setServerId(RaftIds.peerId(member))
-                .setGroupId(group)
-                .setCallId(CallId.getAndIncrement())
-                .setMessage(Message.valueOf(query))
-                .setType(RaftClientRequest.staleReadRequestType(ANY_INDEX))
-                .build();
-        return client.getClientRpc()
-                .sendRequestAsyncUnordered(request)
-                .exceptionallyComposeAsync(
-                        failure -> {
-                            // The stream of a failed call stays broken until the client drops it.
-                            client.getClientRpc().handleException(request.getServerId(), failure, true);
-                            return CompletableFuture.failedFuture(failure);
-                        },
-                        worker);
+    }
+
+    /** The connection of one client to one member. */
+    private final class Connection {
+        private final RaftClient client;
+        private final RaftPeerId member;
+
+        // Guarded by this object.
+        /** Counts the finished replacements. A request of an earlier generation says nothing about the present one. */
+        private long generation;
+
+        private CompletableFuture<Void> replacement = CompletableFuture.completedFuture(null);
+        private Duration silence = SILENCE.after(Duration.ZERO);
+        private long silentSinceNanos = time.nanoTime();
+
+        Connection(RaftClient client, RaftPeerId member) {
+            this.client = client;
+            this.member = member;
+        }
+
+        /** Uses the blocking call, which has a stream of its own: the reply of a former leader ends all requests of a shared stream. */
+        CompletableFuture<RaftClientReply> write(long callId, ByteString entry) {
+            RaftClientRequest request = request(callId, entry, RaftClientRequest.writeRequestType());
+            long sentIn = generation();
+            CompletableFuture<RaftClientReply> reply = new CompletableFuture<>();
+            worker.execute(() -> {
+                try {
+                    reply.complete(replied(client.getClientRpc().sendRequest(request)));
+                } catch (IOException | RuntimeException e) {
+                    if (!(e instanceof RaftException) || e instanceof AlreadyClosedException) {
+                        var unused = failed(sentIn, e);
+                    }
+                    reply.completeExceptionally(e);
+                }
+            });
+            return reply;
+        }
+
+        CompletableFuture<RaftClientReply> read(ByteString query) {
+            long sentIn = generation();
+            return client.getClientRpc()
+                    .sendRequestAsyncUnordered(
+                            request(CallId.getAndIncrement(), query, RaftClientRequest.staleReadRequestType(ANY_INDEX)))
+                    .thenApply(this::replied)
+                    .exceptionallyCompose(failure ->
+                            failed(sentIn, failure).thenCompose(replaced -> CompletableFuture.failedFuture(failure)));
+        }
+
+        private RaftClientRequest request(long callId, ByteString content, RaftClientRequest.Type type) {
+            return RaftClientRequest.newBuilder()
+                    .setClientId(client.getId())
+                    .setServerId(member)
+                    .setGroupId(group)
+                    .setCallId(callId)
+                    .setMessage(Message.valueOf(content))
+                    .setType(type)
+                    .build();
+        }
+
+        private synchronized long generation() {
+            return generation;
+        }
+
+        private synchronized RaftClientReply replied(RaftClientReply reply) {
+            silence = SILENCE.after(Duration.ZERO);
+            silentSinceNanos = time.nanoTime();
+            return reply;
+        }
+
+        /** Replaces the connection if that is due. Completes when a retry would no longer get the broken stream. */
+        private CompletableFuture<Void> failed(long sentIn, Throwable failure) {
+            boolean isTimeout = isTimeout(failure);
+            CompletableFuture<Void> replaced;
+            boolean isDue;
+            synchronized (this) {
+                long now = time.nanoTime();
+                isDue = sentIn == generation
+                        && replacement.isDone()
+                        && (!isTimeout || now - silentSinceNanos >= silence.toNanos());
+                if (isDue) {
+                    replacement = new CompletableFuture<>();
+                    silence = isTimeout ? SILENCE.after(silence) : silence;
+                    silentSinceNanos = now;
+                }
+                replaced = replacement;
+            }
+            if (isDue) {
+                worker.execute(() -> replace(failure, replaced));
+            }
+            return isTimeout ? CompletableFuture.completedFuture(null) : replaced;
+        }
+
+        /** Ratis uses the new connection at once, but then waits up to 5 s for the old one to close. */
+        private void replace(Throwable failure, CompletableFuture<Void> replaced) {
+            try {
+                client.getClientRpc().handleException(member, failure, true);
+            } finally {
+                synchronized (this) {
+                    generation++;
+                }
+                replaced.complete(null);
+            }
+        }
+
+        private static boolean isTimeout(Throwable failure) {
+            return Reasons.unwrap(failure) instanceof TimeoutIOException
+                    || Status.fromThrowable(failure).getCode() == Status.Code.DEADLINE_EXCEEDED;
+        }
     }
 
     /**
      * Returns the client for the current members. If two threads create a client at the same time, one client is closed, but never the one
      * with the newer members.
      */
-    private RaftClient client() throws IOException {
+    private Connected connected() throws IOException {
         while (true) {
             Connected before;
-            int failures;
             synchronized (this) {
                 checkOpen();
                 before = current;
-                failures = failed;
             }
             // Called without the lock: a server may block callers while it adds a group.
             Collection<RaftPeer> peers = members.get();
@@ -264,18 +411,21 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
                     .map(peer -> peer.getId() + "@" + peer.getAddress())
                     .collect(Collectors.toSet());
             if (before != null && before.members().equals(wanted)) {
-                return before.client();
+                return before;
             }
-            RaftClient made = factory.connect(peers, failures == 0 ? null : member(peers, failures));
+            RaftClient client = factory.connect(peers);
+            Map<RaftPeerId, Connection> connections = new HashMap<>();
+            peers.forEach(peer -> connections.put(peer.getId(), new Connection(client, peer.getId())));
+            Connected made = new Connected(client, wanted, connections);
             boolean isFirst;
             synchronized (this) {
                 isFirst = !closed && current == before;
                 if (isFirst) {
-                    current = new Connected(made, wanted);
+                    current = made;
                 }
             }
             if (!isFirst) {
-                close(made);
+                close(client);
                 continue;
             }
             if (before != null) {
@@ -285,30 +435,10 @@ public final class GroupClient implements Writer.Log, MemberTransport, AutoClose
         }
     }
 
-    private static RaftPeerId member(Collection<RaftPeer> peers, int number) {
-        List<RaftPeerId> ids = peers.stream()
-                .map(RaftPeer::getId)
-                .sorted(Comparator.comparing(RaftPeerId::toString))
-                .toList();
-        return ids.get(number % ids.size());
-    }
-
     private void checkOpen() throws IOException {
         if (closed) {
             throw new IOException("The client of group " + group + " is closed");
         }
-    }
-
-    private void giveUp(RaftClient broken) {
-        synchronized (this) {
-            Connected now = current;
-            if (now == null || now.client() != broken) {
-                return;
-            }
-            current = null;
-            failed++;
-        }
-        close(broken);
     }
 
     /** Closes {@code client} on a worker, because closing waits for requests and the caller may be one of them. */

@@ -102,7 +102,7 @@ final class LocalFileChange implements FileChange {
     private PendingFile write(FilePath path, PutSource source) throws IOException, StorageException {
         draft.requireNew(path);
         limitOpenFiles();
-        try (PutFile file = node.files().beginPut(path, source.sizeHint())) {
+        try (PutFile file = beginPut(path, source.sizeHint())) {
             ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()));
             long copied = 0;
             for (int read = source.channel().read(buffer);
@@ -123,7 +123,7 @@ final class LocalFileChange implements FileChange {
     @Override
     public NewFile create(FilePath path, long sizeHint) throws StorageException {
         draft.requireNew(path);
-        PutFile file = node.files().beginPut(path, Math.max(0, sizeHint));
+        PutFile file = beginPut(path, Math.max(0, sizeHint));
         return new NewFile() {
             @Override
             public void write(ByteBuffer bytes) throws StorageException {
@@ -144,6 +144,14 @@ final class LocalFileChange implements FileChange {
                 file.close();
             }
         };
+    }
+
+    private PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
+        try {
+            return node.health().watch(node.files().beginPut(path, sizeHint));
+        } catch (StorageException e) {
+            throw node.health().diskFailed(e);
+        }
     }
 
     private PendingFile opened(PendingFile file) {
@@ -378,7 +386,7 @@ final class LocalFileChange implements FileChange {
         } catch (StorageException e) {
             held.cancel(false);
             release();
-            done.completeExceptionally(e);
+            done.completeExceptionally(node.health().diskFailed(e));
             return;
         }
         if (held.isDone() && !held.isCompletedExceptionally()) {
@@ -467,6 +475,10 @@ final class LocalFileChange implements FileChange {
             if (result == null) {
                 release();
             } else if (result.outcome() == Outcome.DONE) {
+                // Deletes and empty files also succeed on full disks.
+                if (change.puts().stream().anyMatch(put -> put.sizeBytes() > 0)) {
+                    node.health().putSucceeded();
+                }
                 finish(change, staying, result, done);
             } else if (result.outcome() == Outcome.EXPIRED
                     && !pending.response().isCompletedExceptionally()) {

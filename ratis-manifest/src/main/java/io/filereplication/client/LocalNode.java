@@ -20,6 +20,7 @@ import java.util.concurrent.Executor;
  * @param puller publishes registered files
  * @param writer writes changes into the log
  * @param writeQuorum replicates new files to a quorum before the commit
+ * @param health records the successes and failures of puts
  * @param copies default number of voters that hold a file before it is registered; 0: a majority
  * @param scheduler its workers copy and hash files, and do nothing else
  * @param application runs the application's callbacks on our futures. Callbacks may block. Never rejects a task
@@ -32,6 +33,7 @@ public record LocalNode(
         Puller puller,
         Writer writer,
         WriteQuorum writeQuorum,
+        WriteHealth health,
         int copies,
         Scheduler scheduler,
         Executor application,

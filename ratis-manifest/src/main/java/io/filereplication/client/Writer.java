@@ -90,6 +90,9 @@ public final class Writer implements AutoCloseable {
     private int operations;
     private long bytes;
     private @Nullable String rejection;
+    /** The time when the entry in flight was made. */
+    private long inFlightSinceNanos;
+
     private boolean started;
     private boolean closed;
     private boolean expiring;
@@ -379,6 +382,7 @@ public final class Writer implements AutoCloseable {
                 }
                 sender = Thread.currentThread();
             }
+            long begun = scheduler.nanoTime();
             boolean taken = propose(entry);
             synchronized (this) {
                 sender = null;
@@ -387,7 +391,9 @@ public final class Writer implements AutoCloseable {
                     pause = new Backoff(least, MAX_PAUSE).after(pause);
                     sent = entry;
                     sending = false;
-                    nextTurn = scheduler.schedule(pause, this::sendSoon);
+                    // The wait for a leader counts as pause, so that a long outage does not delay the first write.
+                    long waited = taken ? 0 : Math.min(pause.toNanos(), scheduler.nanoTime() - begun);
+                    nextTurn = scheduler.schedule(pause.minusNanos(waited), this::sendSoon);
                     return;
                 }
                 pause = Duration.ZERO;
@@ -424,6 +430,7 @@ public final class Writer implements AutoCloseable {
                 enablesFormat = Math.max(enablesFormat, call.enablesFormat);
             }
             inFlight = calls;
+            inFlightSinceNanos = scheduler.nanoTime();
             rejection = null;
             session.write(changes, endsRound, enablesFormat);
         }
@@ -653,6 +660,17 @@ public final class Writer implements AutoCloseable {
     /** The number of puts and deletes that are queued or in flight. */
     public synchronized int pendingOperations() {
         return operations;
+    }
+
+    /** How long calls have waited for one log entry; zero if there are none. A call in flight counts even after its timeout. */
+    synchronized Duration stalledFor() {
+        long now = scheduler.nanoTime();
+        if (!inFlight.isEmpty()) {
+            return Duration.ofNanos(now - inFlightSinceNanos);
+        }
+        return session.isOpen() || waiting.isEmpty()
+                ? Duration.ZERO
+                : settings.timeout().minusNanos(waiting.element().deadline - now);
     }
 
     /** Counters of this writer. */

@@ -16,7 +16,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -250,20 +249,7 @@ public final class LogIdentity {
 
     /** Sends the requests of this node's users to {@code group}. Members with another history respond, too. */
     public MemberTransport transport(Supplier<Collection<RaftPeer>> group) {
-        return new MemberTransport() {
-            @Override
-            public Set<NodeId> others() {
-                Set<NodeId> all = new TreeSet<>();
-                group.get().forEach(peer -> all.add(RaftIds.nodeId(peer)));
-                all.remove(self);
-                return all;
-            }
-
-            @Override
-            public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
-                return LogIdentity.this.send(member, request);
-            }
-        };
+        return MemberTransport.of(self, group, this::send);
     }
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {

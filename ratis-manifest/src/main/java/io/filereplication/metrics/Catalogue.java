@@ -63,6 +63,11 @@ public final class Catalogue {
                     "1 if this node leads or follows a leader",
                     "Page if it is 0 on every node: writes have stopped",
                     r -> r.members().hasLeader() ? 1 : 0),
+            gauge(
+                    "writes_failing",
+                    "1 if the writes or linearizable reads of this node have failed for 10 to 20 s",
+                    "Page if it is 1: the status has the cause",
+                    r -> r.members().writesFail() ? 1 : 0),
             gauge("voters", "Voters of the group", "", r -> r.members().voters()),
             gauge(
                     "voters_responding",

@@ -34,9 +34,15 @@ public record Reading(
      *
      * @param votersResponding includes this node, if it is a voter
      * @param responding for each other member, true if it has replied lately
+     * @param writesFail true while the writes of this node fail
      */
     public record Members(
-            boolean isLeader, boolean hasLeader, int voters, int votersResponding, Map<NodeId, Boolean> responding) {}
+            boolean isLeader,
+            boolean hasLeader,
+            int voters,
+            int votersResponding,
+            Map<NodeId, Boolean> responding,
+            boolean writesFail) {}
 
     /** The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known. */
     public record Host(String version, long freeBytes, long diskBytes, NodeStatus.Trash trash) {}

@@ -8,6 +8,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;
 import java.util.concurrent.Executor;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
@@ -62,6 +63,13 @@ final class GroupContext {
     /** Returns null while the server does not serve the group. */
     RaftServer.@Nullable Division division() {
         return server.division(settings.group());
+    }
+
+    /** The leader that this node's server knows, or null. */
+    @Nullable
+    RaftPeerId leader() {
+        RaftServer.Division division = division();
+        return division == null ? null : division.getInfo().getLeaderId();
     }
 
     boolean isLeader() {

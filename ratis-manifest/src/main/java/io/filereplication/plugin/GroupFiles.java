@@ -8,6 +8,7 @@ import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.LocalNode;
 import io.filereplication.client.TrashRequests;
+import io.filereplication.client.WriteHealth;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.ReadAccess;
 import io.filereplication.fetch.AuthenticatedFetcher;
@@ -33,6 +34,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Credentials;
 import java.time.InstantSource;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -47,6 +49,8 @@ final class GroupFiles {
     private final GroupRaft raft;
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
+    private final WriteQuorum quorum;
+    private final WriteHealth writeHealth;
     private final FileServer fileServer;
     private final Scheduler clientScheduler;
     private final TrashRequests trash;
@@ -70,7 +74,11 @@ final class GroupFiles {
                     round -> files.get().endRound(round),
                     context.scheduler(),
                     InstantSource.system());
-            opened = Store.open(disk, host, context.node().settings().maxPuts(), context.node().settings().trash());
+            opened = Store.open(
+                    disk,
+                    host,
+                    context.node().settings().maxPuts(),
+                    context.node().settings().trash());
             context.scheduler().executeSoon(disk::admitReadersToAll);
             return context.own(opened);
         } finally {
@@ -125,7 +133,7 @@ final class GroupFiles {
                 puller::hold,
                 node.capacity(),
                 context.random()));
-        WriteQuorum quorum = new WriteQuorum(
+        quorum = new WriteQuorum(
                 self,
                 members,
                 manifest,
@@ -139,6 +147,7 @@ final class GroupFiles {
             // The server gets such a group some time after the plugin's start.
             quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
         }
+        writeHealth = new WriteHealth(raft.writer(), context.scheduler());
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         LocalNode local = new LocalNode(
                 self,
@@ -147,6 +156,7 @@ final class GroupFiles {
                 puller,
                 raft.writer(),
                 quorum,
+                writeHealth,
                 settings.copies(),
                 clientScheduler,
                 context.continuations(),
@@ -172,6 +182,15 @@ final class GroupFiles {
     private CompletableFuture<?> endRound(long round) {
         return CompletableFuture.completedFuture(round)
                 .thenComposeAsync(ended -> raft.writer().endRound(ended).response(), clientScheduler::executeSoon);
+    }
+
+    /** Call this once a second. See {@link WriteQuorum#check}. */
+    void checkWrites(Map<NodeId, String> withoutFiles) {
+        quorum.check(withoutFiles).ifPresent(writeHealth::putFailed);
+    }
+
+    WriteHealth writeHealth() {
+        return writeHealth;
     }
 
     AuthenticatedFetcher fetcher() {

@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Polls the state of a group for which there are no events: the health of Raft, the roles of listeners, problems of the membership, and the free space. */
+/** Polls the state of a group for which there are no events: the health of Raft, links, writes, the roles of listeners, problems of the membership, and the free space. */
 final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
     private static final Duration RAFT_INTERVAL = Duration.ofSeconds(1);
@@ -30,22 +30,36 @@ final class GroupMonitor {
     private final Supplier<RaftServer.@Nullable Division> division;
     private final BooleanSupplier followsLog;
     private final Puller puller;
+    private final GroupLeadership leadership;
+    private final GroupFiles files;
     private final MembershipReport report;
     private final LocalStatus status;
     private final Path storageRoot;
     private final Scheduler scheduler;
+    /** Has a worker of its own, so that pulls do not delay the probes. */
+    private final Scheduler probing;
+
     private final NodeLog log;
     /** Only {@link #pollRaft} uses this field. */
     private volatile List<String> logged = List.of();
 
-    GroupMonitor(GroupContext context, Manifest manifest, GroupRaft raft, Puller puller, LocalStatus status) {
+    GroupMonitor(
+            GroupContext context,
+            Manifest manifest,
+            GroupRaft raft,
+            GroupLeadership leadership,
+            GroupFiles files,
+            LocalStatus status) {
         this.followsLog = () -> raft.health().problem().isEmpty() && manifest.stopped() == null;
         this.division = context::division;
-        this.puller = puller;
+        this.puller = files.puller();
+        this.leadership = leadership;
+        this.files = files;
         this.report = raft.report();
         this.status = status;
         this.storageRoot = context.settings().storageRoot();
         this.scheduler = context.scheduler();
+        this.probing = context.newScheduler("links", 1);
         this.log = context.log();
     }
 
@@ -54,6 +68,7 @@ final class GroupMonitor {
         puller.followsLog(followsLog.getAsBoolean());
         scheduler.schedule(RAFT_INTERVAL, this::pollRaft);
         scheduler.executeSoon(this::pollDisk);
+        probing.executeAfter(RAFT_INTERVAL, this::pollLinks);
     }
 
     /** A node that does not follow the log is not caught up. Never blocks. */
@@ -65,13 +80,26 @@ final class GroupMonitor {
                 ListenerFix.apply(served, scheduler::executeSoon);
             }
             List<String> before = logged;
-            logged = Stream.concat(report.exclusion().stream(), report.problems().stream())
+            logged = Stream.of(
+                            report.exclusion().stream().toList(),
+                            report.problems(),
+                            leadership.reachability().problems())
+                    .flatMap(List::stream)
                     .toList();
             logged.stream()
                     .filter(problem -> !before.contains(problem))
                     .forEach(problem -> log.warn(LOG, "{}", problem));
         } finally {
             scheduler.schedule(RAFT_INTERVAL, this::pollRaft);
+        }
+    }
+
+    private void pollLinks() {
+        try {
+            leadership.poll();
+            files.checkWrites(leadership.reachability().withoutFiles());
+        } finally {
+            probing.executeAfter(RAFT_INTERVAL, this::pollLinks);
         }
     }
 

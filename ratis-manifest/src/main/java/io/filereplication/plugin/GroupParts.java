@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Creates the parts of one group on one node, and closes them in the opposite order. Each layer uses those before it: the manifest,
- * the store, {@link GroupRaft}, {@link GroupFiles}, {@link GroupStatus}.
+ * the store, {@link GroupRaft}, {@link GroupLeadership}, {@link GroupFiles}, {@link GroupStatus}.
  *
  * <p>The parts exist before their server, which requests the state machine while it is built, and applies log entries while it
  * starts. {@link GroupLifecycle} starts the parts that need the server.
@@ -52,6 +52,7 @@ final class GroupParts implements AutoCloseable {
     private final @Nullable ManifestStateMachine stateMachine;
 
     private final GroupRaft raft;
+    private final GroupLeadership leadership;
     private final GroupFiles files;
     private final GroupStatus status;
     private final MemberRequests requests;
@@ -116,8 +117,18 @@ final class GroupParts implements AutoCloseable {
                 enrollment,
                 beside == null ? null : new GroupBeside(beside, context),
                 () -> lifecycle().onStandingChecked());
+        leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);
-        status = new GroupStatus(context, manifest, stateMachine, store, raft, files, latencies, host.snapshots());
+        status = new GroupStatus(
+                context,
+                manifest,
+                stateMachine,
+                store,
+                raft,
+                leadership.reachability(),
+                files,
+                latencies,
+                host.snapshots());
         JoinHandler joinHandler = enrollment == null
                 ? null
                 : new JoinHandler(
@@ -129,7 +140,8 @@ final class GroupParts implements AutoCloseable {
                 raft.participation()::describe,
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
                 raft::termReport,
-                files.trash()::handle);
+                files.trash()::handle,
+                leadership.reachability()::report);
         NodeLog dutiesLog = context.newLog();
         upgrade = new FormatUpgrade(
                 manifest,
@@ -142,12 +154,12 @@ final class GroupParts implements AutoCloseable {
         LeaderDuties duties = new LeaderDuties(
                 manifest,
                 context::isLeader,
-                raft.members()::voters,
+                leadership.isOfApplication() ? Set::of : raft.members()::voters,
                 upgrade,
-                raft.client()::handOver,
+                successor -> leadership.transferTo(successor).join(),
                 files.clientScheduler(),
                 dutiesLog);
-        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, files.puller(), status.local());
+        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, status.local());
         lifecycle = new GroupLifecycle(id, raft, files, status, monitor, duties, host.serving());
         subscribe(store);
     }
@@ -218,6 +230,10 @@ final class GroupParts implements AutoCloseable {
 
     GroupRaft raft() {
         return raft;
+    }
+
+    GroupLeadership leadership() {
+        return leadership;
     }
 
     GroupFiles files() {

@@ -39,8 +39,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that uses Raft: the members, this node's right to vote, and the writer of log entries. */
 final class GroupRaft {
-    /** One worker sends log entries. The others complete the writer's futures and close clients. None waits for the writer's queue. */
+    /** One worker sends log entries. The others complete the writer's futures. None waits for the writer's queue. */
     private static final int WRITER_WORKERS = 3;
+    /** A member that hangs blocks up to two workers, which close its connections. */
+    private static final int CONNECTION_WORKERS = 64;
 
     private final GroupContext context;
     private final @Nullable Enrollment enrollment;
@@ -81,8 +83,9 @@ final class GroupRaft {
         NodeId self = context.self();
         members = new RaftMembership(context.server()::get, settings.group(), settings.addresses());
         Scheduler scheduler = context.newScheduler("writer", WRITER_WORKERS);
+        Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
-                self, settings.group(), peers, node.properties(), node.parameters(), scheduler::executeSoon));
+                self, settings.group(), peers, node.properties(), node.parameters(), connections::executeSoon));
         LogWitness witness = context.own(openWitness(context, store));
         participation = context.own(new Participation(
                 self,
@@ -103,7 +106,12 @@ final class GroupRaft {
         client = clients.apply(() -> ofThisHistory(members.all()));
         UUID process = new UUID(context.random().nextLong(), context.random().nextLong());
         writer = new Writer(
-                self, process, manifest, client, scheduler, node.settings().writer());
+                self,
+                process,
+                manifest,
+                client.log(context::leader),
+                scheduler,
+                node.settings().writer());
         barrier = context.own(new ReadBarrier(
                 // An application's own state machine may change its state after it has advanced the manifest.
                 settings.manifest() == null ? this::termReport : () -> null,

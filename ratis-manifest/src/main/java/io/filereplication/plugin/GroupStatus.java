@@ -5,6 +5,7 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.membership.Reachability;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
@@ -55,6 +56,7 @@ final class GroupStatus {
             @Nullable ManifestStateMachine stateMachine,
             LocalFiles store,
             GroupRaft raft,
+            Reachability reachability,
             GroupFiles files,
             PullLatencies latencies,
             Snapshots snapshots) {
@@ -72,9 +74,14 @@ final class GroupStatus {
                 puller,
                 !context.settings().filter().equals(ReplicationFilter.ALL),
                 store,
-                () -> Stream.of(snapshots.problems(group), raft.report().problems(), addedProblems())
+                () -> Stream.of(
+                                snapshots.problems(group),
+                                raft.report().problems(),
+                                reachability.problems(),
+                                addedProblems())
                         .flatMap(List::stream)
                         .toList(),
+                files.writeHealth()::problem,
                 context.scheduler());
         Supplier<Reading> reading = () -> new Reading(
                 puller.stats(),
@@ -87,7 +94,7 @@ final class GroupStatus {
                 files.fileServer().stats(),
                 raft.writer().numbers(),
                 context.server().isExposed(),
-                membersOf(context, raft),
+                membersOf(context, raft, files.writeHealth().problem().isPresent()),
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
@@ -106,7 +113,7 @@ final class GroupStatus {
                 context.continuations());
     }
 
-    private static Reading.Members membersOf(GroupContext context, GroupRaft raft) {
+    private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean writesFail) {
         Map<NodeId, Boolean> responding = new HashMap<>();
         for (NodeId member : raft.members().members()) {
             if (!member.equals(context.self())) {
@@ -131,7 +138,8 @@ final class GroupStatus {
                 (int) voters.stream()
                         .filter(voter -> responding.getOrDefault(voter, true))
                         .count(),
-                responding);
+                responding,
+                writesFail);
     }
 
     private static Reading.Host hostOf(LocalStatus status) {

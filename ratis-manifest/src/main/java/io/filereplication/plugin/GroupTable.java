@@ -273,8 +273,18 @@ final class GroupTable {
         }
     }
 
+    /** Hands over each group that this node leads. The groups still work meanwhile, because this node takes part in the elections. */
+    private void resign() {
+        List<ReplicatedGroup> all;
+        synchronized (this) {
+            all = List.copyOf(open.values());
+        }
+        all.stream().map(group -> group.parts().leadership().resign()).toList().forEach(CompletableFuture::join);
+    }
+
     /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
     void close() {
+        resign();
         List<CompletableFuture<Void>> all;
         List<RaftGroupId> ids;
         synchronized (this) {

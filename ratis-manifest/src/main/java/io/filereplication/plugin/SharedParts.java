@@ -3,7 +3,9 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.stream.PortProbes;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.Scheduler;
 import io.filereplication.time.SharedThreads;
 import io.filereplication.time.ThreadScheduler;
 import io.filereplication.time.WorkerPool;
@@ -24,6 +26,8 @@ import org.apache.ratis.conf.RaftProperties;
 final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
+    /** Each peer that drops packets occupies one worker. */
+    private static final int PROBE_WORKERS = 64;
 
     private final NodeId self;
     private final String clusterName;
@@ -40,6 +44,8 @@ final class SharedParts implements AutoCloseable {
     private final SharedThreads groupThreads;
     private final WorkerPool applicationThreads;
     private final NodeMetrics metrics;
+    private final Scheduler probeThreads;
+    private final PortProbes portProbes;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
@@ -75,6 +81,8 @@ final class SharedParts implements AutoCloseable {
             secretsThread.execute(ServerSessions::loadAlgorithms);
             secretsThread.execute(this::watchSecrets);
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
+            probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
+            portProbes = new PortProbes(probeThreads);
             isComplete = true;
         } finally {
             if (!isComplete) {
@@ -161,12 +169,17 @@ final class SharedParts implements AutoCloseable {
         return applicationThreads;
     }
 
+    PortProbes portProbes() {
+        return portProbes;
+    }
+
     NodeMetrics metrics() {
         return metrics;
     }
 
     @Override
     public void close() {
+        probeThreads.close();
         metrics.close();
         applicationThreads.releaseIdleWorkers();
         responders.shutdownNow();

@@ -21,6 +21,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -47,6 +48,7 @@ public final class LocalStatus {
     private final boolean hasFilter;
     private final LocalFiles files;
     private final Supplier<List<String>> otherProblems;
+    private final Supplier<Optional<String>> writeProblem;
     private final Ticker time;
     private final long begunNanos;
     private volatile Space space = new Space(0, 0);
@@ -67,6 +69,7 @@ public final class LocalStatus {
             boolean hasFilter,
             LocalFiles files,
             Supplier<List<String>> otherProblems,
+            Supplier<Optional<String>> writeProblem,
             Ticker time) {
         this.self = self;
         this.group = group;
@@ -78,6 +81,7 @@ public final class LocalStatus {
         this.hasFilter = hasFilter;
         this.files = files;
         this.otherProblems = otherProblems;
+        this.writeProblem = writeProblem;
         this.time = time;
         this.begunNanos = time.nanoTime();
     }
@@ -133,6 +137,11 @@ public final class LocalStatus {
         RaftServer.Division division = division();
         PullerStats stats = puller.stats();
         RaftPeerId leader = division == null ? null : division.getInfo().getLeaderId();
+        Optional<String> ofWrites = writeProblem.get();
+        List<String> problems = problems(division, stats);
+        ofWrites.ifPresent(problems::add);
+        Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
+        statistics.put(WriteOutlook.WRITES_FAILING, ofWrites.isPresent() ? 1L : 0L);
         return new NodeStatus(
                 self,
                 role(division),
@@ -147,9 +156,9 @@ public final class LocalStatus {
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
                 members(division),
-                problems(division, stats),
+                problems,
                 failures(),
-                stats.toMap(),
+                statistics,
                 process(stats));
     }
 

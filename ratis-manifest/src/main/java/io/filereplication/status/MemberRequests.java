@@ -18,17 +18,19 @@ import org.jspecify.annotations.Nullable;
  * @param joins handles the request of a node to join the group
  * @param term returns null while this node may not vote
  * @param emptyTrash handles the request to empty the trash
+ * @param reach returns the voters to which this node can connect
  */
 public record MemberRequests(
         LocalStatus status,
         Function<NodeId, MemberLog> log,
         Function<RaftPeer, JoinReply> joins,
         Supplier<@Nullable TermReport> term,
-        Function<StatusRequestProto, ByteString> emptyTrash) {
+        Function<StatusRequestProto, ByteString> emptyTrash,
+        Supplier<ReachReport> reach) {
     /** Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build knows. */
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
                 .map(parsed -> StatusMessages.handle(
-                        parsed, status::node, status::file, log, joins, status::exclusions, term, emptyTrash));
+                        parsed, status::node, status::file, log, joins, status::exclusions, term, emptyTrash, reach));
     }
 }

@@ -102,7 +102,8 @@ public final class StatusMessages {
             Function<RaftPeer, JoinReply> joins,
             Function<PathsProto, ByteString> excluded,
             Supplier<@Nullable TermReport> term,
-            Function<StatusRequestProto, ByteString> emptyTrash) {
+            Function<StatusRequestProto, ByteString> emptyTrash,
+            Supplier<ReachReport> reach) {
         return switch (request.getRequestCase()) {
             case NODE -> encode(node.get());
             case PATH -> encode(file.apply(FilePath.ofUtf8(request.getPath().toByteArray())));
@@ -112,6 +113,7 @@ public final class StatusMessages {
             case EXCLUDED -> excluded.apply(request.getExcluded());
             case TERM -> TermReport.encode(term.get());
             case EMPTY_TRASH -> emptyTrash.apply(request);
+            case REACH -> reach.get().encode();
             case REQUEST_NOT_SET -> UNKNOWN_REQUEST;
         };
     }

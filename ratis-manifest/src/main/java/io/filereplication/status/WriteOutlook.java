@@ -1,7 +1,9 @@
 package io.filereplication.status;
 
+import io.filereplication.NodeId;
 import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -10,8 +12,12 @@ import org.jspecify.annotations.Nullable;
  * @param voters the number of voters, or 0 if no member knows them
  * @param answering the voters that replied
  * @param working the voters that lead or follow the leader and apply its log; 0 if no leader replied
+ * @param failing the members that report that their writes fail
  */
-public record WriteOutlook(int voters, int answering, int working) {
+public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing) {
+    /** The name of a member's statistic. */
+    static final String WRITES_FAILING = "writes_failing";
+
     /** Judges the replies of all members. */
     public static WriteOutlook of(GroupOverview group) {
         List<NodeStatus> nodes = group.nodes().values().stream()
@@ -38,21 +44,25 @@ public record WriteOutlook(int voters, int answering, int working) {
         long working = answering.stream()
                 .filter(node -> follows(node, leader) && group.late(node).isEmpty())
                 .count();
-        return new WriteOutlook(voters.size(), answering.size(), (int) working);
+        List<NodeId> failing = nodes.stream()
+                .filter(node -> node.statistic(WRITES_FAILING) > 0)
+                .map(NodeStatus::id)
+                .toList();
+        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing);
     }
 
     private static boolean follows(NodeStatus node, @Nullable NodeStatus leader) {
         return leader != null && node.term() == leader.term() && leader.id().equals(node.leader());
     }
 
-    /** Returns true if a quorum works. */
+    /** Returns true if a quorum works, and no member's writes fail. */
     public boolean goesOn() {
-        return working >= quorum();
+        return working >= quorum() && failing.isEmpty();
     }
 
     /** The number of working voters that may fail while writes go on. */
     public int spareVoters() {
-        return Math.max(0, working - quorum());
+        return goesOn() ? working - quorum() : 0;
     }
 
     private int quorum() {
@@ -65,6 +75,9 @@ public record WriteOutlook(int voters, int answering, int working) {
             return spareVoters() == 0
                     ? "writes go on; one more failure stops them"
                     : "writes go on, also if " + spareVoters() + (spareVoters() == 1 ? " voter fails" : " voters fail");
+        }
+        if (working >= quorum()) {
+            return "writes fail on " + failing.stream().map(NodeId::value).collect(Collectors.joining(", "));
         }
         String reason;
         if (voters == 0) {

@@ -111,6 +111,89 @@ final class FileReplicationTest {
     }
 
     @Test
+    void awaitLocalWaitsUntilATouchedFileIsHashedAndCanBeOpened() throws Exception {
+        node.startPulling();
+        FileEntry entry = put(A, BYTES).join();
+        assertThat(node.files.awaitLocal(A, Duration.ZERO)).isCompletedWithValue(entry);
+        node.storage.touch(A, Instant.ofEpochSecond(12_345));
+
+        CompletableFuture<FileEntry> local = node.files.awaitLocal(A, CALL);
+
+        assertThat(local).isNotDone();
+        node.time.runReady();
+        assertThat(local).isCompletedWithValue(entry);
+        node.files.open(A).close();
+    }
+
+    /** Digest files are not fsynced. */
+    @Test
+    void awaitLocalWaitsForTheDigestsThatAPowerLossHasTaken() throws Exception {
+        node.startPulling();
+        FileEntry entry = put(A, new byte[(1 << 20) + 1]).join();
+        node.close();
+        node = new OneNodesFiles(node.storage.losePower(), node.log, ReplicationFilter.ALL);
+        node.startPulling();
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+
+        CompletableFuture<FileEntry> local = node.files.awaitLocal(A, CALL);
+
+        assertThat(local).isNotDone();
+        node.time.runReady();
+        assertThat(local).isCompletedWithValue(entry);
+        node.files.open(A).close();
+    }
+
+    @Test
+    void awaitLocalDoesNotCompleteForAFileThatAnotherProgramHasRemoved() throws Exception {
+        node.startPulling();
+        put(A, BYTES).join();
+        node.storage.remove(A);
+
+        CompletableFuture<FileEntry> local = node.files.awaitLocal(A, CALL);
+        node.time.runReady();
+
+        assertThat(local).isNotDone();
+        assertThat(node.puller.stats().get(PullNumber.MISSING)).isEqualTo(1);
+    }
+
+    @Test
+    void aReadThatTheLogDoesNotTakeIsReportedUntilTheLogWorks() {
+        node.log.otherwise = Fate.LOST;
+        var unused = node.files.awaitCurrent();
+        node.time.pass(Duration.ofSeconds(9));
+        assertThat(node.health.problem()).isEmpty();
+
+        node.time.pass(Duration.ofSeconds(51));
+        assertThat(node.health.problem().orElseThrow())
+                .startsWith("Writes fail: the log has taken no entry of this node for 60 s");
+
+        node.log.otherwise = Fate.ANSWERED;
+        node.time.pass(Duration.ofSeconds(5));
+        assertThat(node.health.problem()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void putsThatFailOnAFullDiskAreReportedUntilOneSucceedsOrNobodyTries(boolean succeeds) throws Exception {
+        node.startPulling();
+        node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write .filereplication/partial"));
+        assertThat(put(A, BYTES)).isCompletedExceptionally();
+        node.time.pass(Duration.ofSeconds(10));
+        assertThat(node.health.problem()).as("after one failure").isEmpty();
+        assertThat(put(A, BYTES)).isCompletedExceptionally();
+        node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> false);
+        assertThat(node.health.problem().orElseThrow()).contains("do not fit on this disk");
+
+        if (succeeds) {
+            put(A, BYTES).join();
+        } else {
+            node.time.pass(Duration.ofSeconds(30));
+        }
+
+        assertThat(node.health.problem()).isEmpty();
+    }
+
+    @Test
     void aPutEndsWhenItIsRegisteredAndPublishedHere() throws Exception {
         node.startPulling();
 

@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.net.UnknownHostException;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -17,7 +18,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientRpc;
-import org.apache.ratis.client.api.BlockingApi;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
@@ -29,6 +29,7 @@ import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
+import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -47,16 +48,46 @@ final class GroupClientTest {
 
     private final Deque<Exception> failures = new ArrayDeque<>();
     private Collection<RaftPeer> members = List.of(FIRST);
+    private volatile @Nullable RaftPeerId leader = FIRST.getId();
+    /** Proposals to this member get no reply. */
+    private @Nullable RaftPeerId frozen;
+    /** If true, the replies to queries wait in {@link #unanswered}. */
+    private boolean holdsReplies;
+
+    private final List<CompletableFuture<RaftClientReply>> unanswered = new ArrayList<>();
+    private boolean isProposing;
+    private long nanos;
     private Runnable whileConnecting = () -> {};
-    private final GroupClient group =
-            new GroupClient(SELF, GROUP, () -> members, this::connect, address -> Optional.empty(), worker::add);
+    private final GroupClient group = new GroupClient(
+            SELF, GROUP, () -> members, this::connect, address -> Optional.empty(), this::execute, () -> nanos);
 
     private static RaftPeer peer(String id, String address) {
         return RaftPeer.newBuilder().setId(id).setAddress(address).build();
     }
 
-    private RaftClient connect(Collection<RaftPeer> peers, @Nullable RaftPeerId first) {
-        Client made = new Client(first);
+    /** A proposal waits for its task. The leader changes when a frozen one has its request. */
+    private void execute(Runnable task) {
+        if (!isProposing) {
+            worker.add(task);
+        } else if (frozen != null && frozen.equals(leader)) {
+            leader = SECOND.getId();
+        } else {
+            task.run();
+        }
+    }
+
+    private ByteString propose(ByteString entry) throws IOException {
+        boolean before = isProposing;
+        isProposing = true;
+        try {
+            return group.log(() -> leader).propose(entry);
+        } finally {
+            isProposing = before;
+        }
+    }
+
+    private RaftClient connect(Collection<RaftPeer> peers) {
+        Client made = new Client();
         clients.add(made);
         Runnable now = whileConnecting;
         whileConnecting = () -> {};
@@ -66,8 +97,7 @@ final class GroupClientTest {
 
     private void propose() {
         try {
-            assertThat(group.propose(ByteString.copyFromUtf8("entry")).toStringUtf8())
-                    .isEqualTo("reply to entry");
+            assertThat(propose(ByteString.copyFromUtf8("entry")).toStringUtf8()).isEqualTo("reply to entry");
         } catch (IOException e) {
             throw new AssertionError(e);
         }
@@ -126,53 +156,57 @@ final class GroupClientTest {
         assertThat(closed()).containsExactly(true, false);
     }
 
-    /** Without a new client, all proposals of a node failed after its group was removed and added again. */
     @Test
-    void aNewClientIsMadeWhenAServerDidNotKnowTheGroupOrTheClientHasClosedItself() {
-        for (IOException last : List.of(
-                new GroupMismatchException("n3: the group is not found"),
-                new IOException("in vain", new AlreadyClosedException("the client is closed")))) {
-            propose();
-            failures.add(last);
-            assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).isSameAs(last);
-            assertThat(clients.get(clients.size() - 1).closed)
-                    .as("closed by the thread that uses it")
-                    .isFalse();
-        }
+    void aProposalLeavesAFrozenLeaderAsSoonAsAnotherIsKnown() {
+        members = List.of(FIRST, SECOND);
+        frozen = FIRST.getId();
+
         propose();
 
-        assertThat(closed()).containsExactly(true, true, false);
+        assertThat(clients.get(0).asked)
+                .extracting(RaftClientRequest::getServerId)
+                .containsExactly(SECOND.getId());
     }
 
-    /** Ratis remembers a group's leader for a minute, and would ask a member that no longer has the group again and again. */
+    /** The leader's retry cache then appends the entry once. */
     @Test
-    void eachClientAfterAFailedOneBeginsWithAnotherMember() {
-        members = List.of(SECOND, FIRST);
-        for (int i = 0; i < 4; i++) {
-            failures.add(new GroupMismatchException("the group is not found"));
-            assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).isInstanceOf(GroupMismatchException.class);
-        }
+    void aProposalIsRepeatedUnderOneCallId() {
+        failures.add(new TimeoutIOException("slow"));
+        failures.add(new GroupMismatchException("the group is not found"));
 
-        assertThat(clients)
-                .extracting(client -> client.first)
-                .containsExactly(null, SECOND.getId(), FIRST.getId(), SECOND.getId());
+        propose();
+
+        assertThat(clients.get(0).asked.stream()
+                        .map(RaftClientRequest::getCallId)
+                        .distinct())
+                .hasSize(1);
+        assertThat(clients.get(0).asked).hasSize(3);
+        assertThat(clients.get(0).connectionsGivenUp).isZero();
     }
 
     @Test
-    void theClientIsKeptAfterOtherFailures() {
-        failures.add(new IOException("no leader"));
-        assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).hasMessage("no leader");
+    void aProposalThatTheLeaderRejectsIsNotRepeated() {
         failures.add(new StateMachineException("refused"));
-        assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).isInstanceOf(StateMachineException.class);
-        propose();
 
-        assertThat(closed()).containsExactly(false);
+        assertThatThrownBy(() -> propose(ByteString.EMPTY)).isInstanceOf(StateMachineException.class);
+
+        assertThat(clients.get(0).asked).hasSize(1);
+    }
+
+    @Test
+    void aProposalWithoutALeaderEnds() {
+        Writer.Log log = group.log(() -> {
+            nanos += Duration.ofSeconds(4).toNanos();
+            return null;
+        });
+
+        assertThatThrownBy(() -> log.propose(ByteString.EMPTY)).hasMessageContaining("has no leader");
     }
 
     @Test
     void withoutMembersNothingIsSentAndTheReasonIsSaid() {
         members = List.of();
-        assertThatThrownBy(() -> group.propose(ByteString.EMPTY))
+        assertThatThrownBy(() -> propose(ByteString.EMPTY))
                 .hasMessageContaining("members")
                 .hasMessageContaining("not known");
         members = List.of(FIRST);
@@ -185,7 +219,7 @@ final class GroupClientTest {
         group.close();
         group.close();
 
-        assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).hasMessageContaining("closed");
+        assertThatThrownBy(() -> propose(ByteString.EMPTY)).hasMessageContaining("closed");
         assertThat(closed()).containsExactly(true);
     }
 
@@ -193,7 +227,7 @@ final class GroupClientTest {
     void aClientThatIsMadeWhileEverythingClosesIsClosedToo() {
         whileConnecting = group::close;
 
-        assertThatThrownBy(() -> group.propose(ByteString.EMPTY)).hasMessageContaining("closed");
+        assertThatThrownBy(() -> propose(ByteString.EMPTY)).hasMessageContaining("closed");
 
         assertThat(closed()).containsExactly(true);
     }
@@ -201,6 +235,7 @@ final class GroupClientTest {
     // Questions to one member.
 
     private CompletableFuture<ByteString> ask() {
+        members = List.of(FIRST, SECOND);
         CompletableFuture<ByteString> answer = group.send(OTHER, ByteString.copyFromUtf8("question"));
         runWorker();
         return answer;
@@ -250,6 +285,48 @@ final class GroupClientTest {
         assertThat(clients.get(0).connectionsGivenUp).isEqualTo(3);
     }
 
+    /** A reset for each failure would end the requests on the next connection, and so on for ever. */
+    @Test
+    void aConnectionIsReplacedOnceHoweverManyRequestsFailWithIt() {
+        holdsReplies = true;
+        List<CompletableFuture<ByteString>> answers = List.of(ask(), ask(), ask());
+
+        unanswered.get(0).completeExceptionally(new IOException("connection reset"));
+        unanswered.get(1).completeExceptionally(new IOException("connection reset"));
+        runWorker();
+        unanswered.get(2).completeExceptionally(new IOException("connection reset"));
+        runWorker();
+
+        assertThat(answers).allMatch(CompletableFuture::isCompletedExceptionally);
+        assertThat(clients.get(0).connectionsGivenUp).isEqualTo(1);
+    }
+
+    @Test
+    void timeoutsReplaceASilentConnectionAtGrowingIntervals() {
+        ask().join();
+        List<Integer> replacedAt = new ArrayList<>();
+        for (int second = 1; second <= 40; second++) {
+            nanos += Duration.ofSeconds(1).toNanos();
+            failures.add(new TimeoutIOException("slow"));
+            assertThat(ask()).isCompletedExceptionally();
+            if (clients.get(0).connectionsGivenUp > replacedAt.size()) {
+                replacedAt.add(second);
+            }
+        }
+        assertThat(replacedAt).containsExactly(3, 9, 21, 33);
+    }
+
+    @Test
+    void timeoutsKeepAConnectionThatStillBringsReplies() {
+        for (int i = 0; i < 10; i++) {
+            ask().join();
+            nanos += Duration.ofSeconds(2).toNanos();
+            failures.add(new TimeoutIOException("slow"));
+            assertThat(ask()).isCompletedExceptionally();
+        }
+        assertThat(clients.get(0).connectionsGivenUp).isZero();
+    }
+
     @Test
     void aMemberThatIsNotRunningYetIsDescribedInPlainWords() {
         failures.add(new ServerNotReadyException("n2@group-1 is not in [RUNNING]: current state is NEW"));
@@ -277,14 +354,9 @@ final class GroupClientTest {
     /** Fails with the next of {@link #failures}, or replies if there is none. */
     private final class Client {
         private final ClientId id = ClientId.randomId();
-        private final @Nullable RaftPeerId first;
         private final List<RaftClientRequest> asked = new ArrayList<>();
         private int connectionsGivenUp;
         private boolean closed;
-
-        Client(@Nullable RaftPeerId first) {
-            this.first = first;
-        }
 
         private RaftClientReply reply(RaftClientRequest request, @Nullable Exception failure) {
             String message = request.getMessage().getContent().toStringUtf8();
@@ -295,23 +367,21 @@ final class GroupClientTest {
                     .build();
         }
 
-        private RaftClientReply send(Message message) throws Exception {
+        private RaftClientReply send(RaftClientRequest request) throws Exception {
+            asked.add(request);
             Exception failure = failures.poll();
             if (failure != null && !(failure instanceof StateMachineException)) {
                 throw failure;
             }
-            RaftClientRequest request = RaftClientRequest.newBuilder()
-                    .setClientId(id)
-                    .setServerId(FIRST.getId())
-                    .setGroupId(GROUP)
-                    .setMessage(message)
-                    .setType(RaftClientRequest.writeRequestType())
-                    .build();
             return reply(request, failure);
         }
 
         private CompletableFuture<RaftClientReply> sendTo(RaftClientRequest request) {
             asked.add(request);
+            if (holdsReplies) {
+                unanswered.add(new CompletableFuture<>());
+                return unanswered.get(unanswered.size() - 1);
+            }
             Exception failure = failures.poll();
             return failure == null || failure instanceof StateMachineException
                     ? CompletableFuture.completedFuture(reply(request, failure))
@@ -321,17 +391,16 @@ final class GroupClientTest {
         RaftClient asRaftClient() {
             RaftClientRpc rpc = fake(RaftClientRpc.class, (self, method, arguments) -> switch (method.getName()) {
                 case "sendRequestAsyncUnordered" -> sendTo((RaftClientRequest) arguments[0]);
+                case "sendRequest" -> send((RaftClientRequest) arguments[0]);
                 case "handleException" -> {
                     connectionsGivenUp++;
                     yield true;
                 }
                 default -> throw new UnsupportedOperationException(method.getName());
             });
-            BlockingApi io = fake(BlockingApi.class, (self, method, arguments) -> send((Message) arguments[0]));
             return fake(RaftClient.class, (self, method, arguments) -> switch (method.getName()) {
                 case "getId" -> id;
                 case "getClientRpc" -> rpc;
-                case "io" -> io;
                 case "close" -> {
                     closed = true;
                     yield null;

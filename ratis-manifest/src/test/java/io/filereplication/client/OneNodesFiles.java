@@ -63,6 +63,7 @@ final class OneNodesFiles {
     final Puller puller;
     final Writer writer;
     final LocalNode node;
+    final WriteHealth health;
     final LocalFileReplication files;
     /** A majority of them must hold a file before it is registered. */
     Set<NodeId> voters = Set.of(SELF);
@@ -107,7 +108,8 @@ final class OneNodesFiles {
                 Duration.ofMinutes(1),
                 true,
                 NodeLog.of(SELF, FakeLog.GROUP, time));
-        node = new LocalNode(SELF, log.manifest, local, puller, writer, holders, 0, time, Runnable::run, CLOCK);
+        health = new WriteHealth(writer, time);
+        node = new LocalNode(SELF, log.manifest, local, puller, writer, holders, health, 0, time, Runnable::run, CLOCK);
         files = new LocalFileReplication(node, writer::awaitCurrent, trash(new byte[32], Map.of()));
         writer.start();
         time.runReady();
@@ -168,9 +170,8 @@ final class OneNodesFiles {
 
     /** Names of kept and partial files, without deleted and replaced ones. */
     List<String> kept() throws StorageException {
-        List<String> deleted = local.deleted("")
-                .map(file -> file.entry().sha256().hex())
-                .toList();
+        List<String> deleted =
+                local.deleted("").map(file -> file.entry().sha256().hex()).toList();
         return Stream.concat(
                         storage.list(".filereplication/kept").stream(),
                         storage.list(".filereplication/partial").stream())

@@ -120,7 +120,8 @@ class StatusMessagesTest {
                         joining -> null,
                         paths -> null,
                         () -> null,
-                        request -> null))
+                        request -> null,
+                        () -> null))
                 .isEqualTo(StatusMessages.encode(file));
 
         StatusRequestProto newer = known.toBuilder()
@@ -139,7 +140,8 @@ class StatusMessagesTest {
                         joining -> null,
                         paths -> null,
                         () -> null,
-                        request -> null))
+                        request -> null,
+                        () -> null))
                 .isEqualTo(StatusMessages.UNKNOWN_REQUEST);
     }
 

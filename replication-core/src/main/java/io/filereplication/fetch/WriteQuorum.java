@@ -18,14 +18,17 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -61,6 +64,10 @@ public final class WriteQuorum {
     private static final int MANY = 32_768;
 
     private static final int MAX_OFFERS = 1_024;
+    /** Replaces the progress timeout for a member with which no files can be exchanged. */
+    private static final Duration BLOCKED_TIMEOUT = Duration.ofSeconds(10);
+    /** A request without progress for this long is reported. On a slow link, one chunk takes seconds. */
+    private static final Duration STALLED = Duration.ofSeconds(10);
 
     private final NodeId self;
     private final Membership membership;
@@ -74,6 +81,10 @@ public final class WriteQuorum {
     private final boolean isRelaying;
     private final PeerHealth health;
     private final Map<NodeId, Member> members = new HashMap<>();
+    /** The calls that have not ended, the oldest first. */
+    private final Set<Call> open = new LinkedHashSet<>();
+    /** See {@link #check}. */
+    private Map<NodeId, String> blocked = Map.of();
     /** The first offer is being sent. */
     private final Deque<Offer> offers = new ArrayDeque<>();
 
@@ -119,13 +130,19 @@ public final class WriteQuorum {
         final long round;
         final int copies;
         final boolean isBulk;
+        /** False if no write depends on the call. */
+        final boolean isPut;
         /** The number of files that still lack holders. */
         int missing;
 
+        List<Wanted> files = List.of();
+        final long begunNanos;
         final Map<NodeId, String> reasons = new TreeMap<>();
         final CompletableFuture<Long> done = new CompletableFuture<>();
 
-        Call(long round, int copies, boolean isBulk) {
+        Call(long round, int copies, boolean isBulk, boolean isPut, long now) {
+            this.isPut = isPut;
+            this.begunNanos = now;
             this.isBulk = isBulk;
             this.round = round;
             this.copies = copies;
@@ -202,9 +219,12 @@ public final class WriteQuorum {
         long progressNanos;
         /** The member's latest count of the bytes of all files, see {@link HoldAnswer#queued}. */
         long allReceivedBytes;
+        /** The time when the member last held a file of this node, or reported new bytes of one. */
+        long receivedNanos;
 
         Member(NodeId id, long now) {
             this.id = id;
+            this.receivedNanos = now;
             this.progressNanos = now;
         }
     }
@@ -218,20 +238,27 @@ public final class WriteQuorum {
      * @param isHere true if this node already holds the files, and will keep them
      */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
-        return hold(files, copies, file -> isHere, false);
+        return hold(files, copies, file -> isHere, false, false);
     }
 
     /**
-     * Like {@link #hold(List, int, boolean)}, where this node counts as a holder of only some files.
+     * Like {@link #hold(List, int, boolean)} for the files of a put, whose delays {@link #check} reports. This node counts as a holder of only
+     * some files.
      *
      * @param isBulk true for one of very many calls
      */
     public CompletableFuture<Long> hold(
             List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk) {
+        return hold(files, copies, isHere, isBulk, true);
+    }
+
+    private CompletableFuture<Long> hold(
+            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk, boolean isPut) {
         CompletableFuture<?> started = start.get();
         return started.isDone()
-                ? holdNow(files, copies, isHere, isBulk)
-                : started.thenComposeAsync(ready -> holdNow(files, copies, isHere, isBulk), scheduler::executeSoon);
+                ? holdNow(files, copies, isHere, isBulk, isPut)
+                : started.thenComposeAsync(
+                        ready -> holdNow(files, copies, isHere, isBulk, isPut), scheduler::executeSoon);
     }
 
     /** Delays each later call until {@code ready} completes, by at most {@code timeout}. Without members, a call would fail at once. */
@@ -246,12 +273,12 @@ public final class WriteQuorum {
     }
 
     private CompletableFuture<Long> holdNow(
-            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk) {
+            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk, boolean isPut) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();
         int all = copies > 0 ? copies : voters.size() / 2 + 1;
-        Call call = new Call(round, all, isBulk || files.size() > Protocol.MAX_HELD_FILES);
+        Call call = new Call(round, all, isBulk || files.size() > Protocol.MAX_HELD_FILES, isPut, scheduler.nanoTime());
         List<Wanted> lacking = files.stream()
                 .map(file -> new Wanted(call, file, all - (voters.contains(self) && isHere.test(file) ? 1 : 0)))
                 .filter(wanted -> wanted.needed > 0)
@@ -266,7 +293,74 @@ public final class WriteQuorum {
             }
             failIfHopeless(wanted);
         }
+        synchronized (this) {
+            call.files = lacking;
+            open.add(call);
+        }
+        var unused = call.done.whenComplete((held, failure) -> {
+            synchronized (this) {
+                open.remove(call);
+            }
+        });
         return call.done;
+    }
+
+    /**
+     * Fails the calls that have timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
+     *
+     * @param withoutFiles the members with which no files can be exchanged, each with the reason. A call waits only 10 s for them
+     * @return why the oldest put that makes no progress lacks its quorum; empty if there is no such call
+     */
+    public Optional<String> check(Map<NodeId, String> withoutFiles) {
+        List<Call> slow;
+        synchronized (this) {
+            blocked = Map.copyOf(withoutFiles);
+            slow = open.stream()
+                    .takeWhile(call -> !isWithin(SLOW, call.begunNanos))
+                    .toList();
+        }
+        Optional<String> stall = Optional.empty();
+        for (Call call : slow) {
+            for (Wanted wanted : call.files) {
+                stall = stall.isEmpty() && call.isPut ? stall(wanted) : stall;
+                failIfHopeless(wanted);
+            }
+        }
+        return stall;
+    }
+
+    private synchronized Optional<String> stall(Wanted wanted) {
+        List<NodeId> idle = wanted.requests.stream()
+                .filter(request -> !wanted.holders.contains(request.member.id) && isIdle(request))
+                .map(request -> request.member.id)
+                .sorted()
+                .toList();
+        if (wanted.isOver() || wanted.next.size() + wanted.requests.size() - idle.size() >= wanted.needed) {
+            return Optional.empty();
+        }
+        Map<NodeId, String> reasons = reasons(wanted);
+        return Optional.of(idle.stream()
+                .map(id -> id + ": " + reasons.get(id))
+                .collect(Collectors.joining("; ", "too few voters take the files (", ")")));
+    }
+
+    private boolean isIdle(HoldRequest request) {
+        Member member = request.member;
+        return blocked.containsKey(member.id)
+                ? !isWithin(SLOW, member.receivedNanos)
+                : !isWithin(STALLED, request.progressNanos)
+                        && !(request.isQueued && isWithin(STALLED, member.progressNanos));
+    }
+
+    private Map<NodeId, String> reasons(Wanted wanted) {
+        Map<NodeId, String> reasons = new TreeMap<>(wanted.call.reasons);
+        for (HoldRequest request : wanted.requests) {
+            NodeId id = request.member.id;
+            if (!wanted.holders.contains(id)) {
+                reasons.put(id, blocked.getOrDefault(id, reasons.getOrDefault(id, "it has not replied")));
+            }
+        }
+        return reasons;
     }
 
     private void begin(Wanted wanted, Set<NodeId> voters) {
@@ -436,6 +530,7 @@ public final class WriteQuorum {
             switch (response.state()) {
                 case HELD -> {
                     request.member.progressNanos = scheduler.nanoTime();
+                    request.member.receivedNanos = request.member.progressNanos;
                     if (response.round() < wanted.call.round) {
                         // This promise may have expired already.
                         again(request, BACKOFF, "its log is behind");
@@ -446,6 +541,9 @@ public final class WriteQuorum {
                     }
                 }
                 case FETCHING -> {
+                    if (response.receivedBytes() > Math.max(0, request.received)) {
+                        request.member.receivedNanos = scheduler.nanoTime();
+                    }
                     if (response.receivedBytes() > request.received) {
                         request.received = response.receivedBytes();
                         request.progressNanos = scheduler.nanoTime();
@@ -527,7 +625,7 @@ public final class WriteQuorum {
             }
             if (!wanted.isOver() && possible < wanted.needed) {
                 int here = call.copies - wanted.needed;
-                failure = new TooFewCopiesException(wanted.file.path(), call.copies, here + possible, call.reasons);
+                failure = new TooFewCopiesException(wanted.file.path(), call.copies, here + possible, reasons(wanted));
             }
         }
         if (failure != null) {
@@ -548,10 +646,18 @@ public final class WriteQuorum {
     private boolean mayHold(HoldRequest request) {
         boolean awaitsTurn = request.isQueued && request.idleTurns < MAX_IDLE_TURNS;
         boolean isAlive = isRecent(request.progressNanos) || (awaitsTurn && isRecent(request.member.progressNanos));
-        return request.wanted.holders.contains(request.member.id) || (isAlive && !request.isRejected);
+        // Established connections may still work where a firewall drops new ones.
+        boolean isBlocked = blocked.containsKey(request.member.id)
+                && !isWithin(BLOCKED_TIMEOUT, request.wanted.call.begunNanos)
+                && !isWithin(BLOCKED_TIMEOUT, request.member.receivedNanos);
+        return request.wanted.holders.contains(request.member.id) || (isAlive && !isBlocked && !request.isRejected);
     }
 
     private boolean isRecent(long nanos) {
-        return scheduler.nanoTime() - nanos < progressTimeout.toNanos();
+        return isWithin(progressTimeout, nanos);
+    }
+
+    private boolean isWithin(Duration time, long nanos) {
+        return scheduler.nanoTime() - nanos < time.toNanos();
     }
 }

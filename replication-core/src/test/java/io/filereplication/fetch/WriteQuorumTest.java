@@ -85,7 +85,7 @@ class WriteQuorumTest {
     }
 
     private CompletableFuture<Long> put(long sizeBytes) {
-        CompletableFuture<Long> held = holders.hold(List.of(file(sizeBytes)), 0, true);
+        CompletableFuture<Long> held = holders.hold(List.of(file(sizeBytes)), 0, file -> true, false);
         time.runAll();
         return held;
     }
@@ -108,6 +108,60 @@ class WriteQuorumTest {
                 .failsWithin(Duration.ZERO)
                 .withThrowableThat()
                 .withMessageContaining("a is not a member of the group: it is still joining");
+    }
+
+    @Test
+    void aPutEndsAfterTenSecondsWithTheCauseIfTheDataPortIsBlocked() {
+        says.put(B, () -> HoldAnswer.BUSY);
+        Map<NodeId, String> blocked = Map.of(B, "b is firewalled", C, "c is firewalled");
+        CompletableFuture<Long> held = put(10);
+
+        time.advance(Duration.ofSeconds(9));
+        assertThat(holders.check(blocked))
+                .contains("too few voters take the files (b: b is firewalled; c: c is firewalled)");
+        assertThat(held).isNotDone();
+        time.advance(Duration.ofSeconds(1));
+        var unused = holders.check(blocked);
+
+        assertThat(held).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining("b: b is firewalled");
+        assertThat(holders.check(blocked)).isEmpty();
+    }
+
+    /** A firewall may drop only new connections. */
+    @Test
+    void aPutThatMakesProgressIsNeitherEndedNorReported() {
+        long[] received = {0};
+        says.put(B, () -> HoldAnswer.fetching(++received[0]));
+        CompletableFuture<Long> held = put(2 * MIB);
+
+        time.advance(Duration.ofSeconds(30));
+
+        assertThat(holders.check(Map.of())).isEmpty();
+        assertThat(holders.check(Map.of(B, "firewalled", C, "firewalled"))).isEmpty();
+        assertThat(held).isNotDone();
+    }
+
+    @Test
+    void aPutThatWaitsForFullDisksIsReported() {
+        says.put(B, () -> HoldAnswer.NO_ROOM);
+        says.put(C, () -> HoldAnswer.NO_ROOM);
+        CompletableFuture<Long> held = put(10);
+        assertThat(holders.check(Map.of())).isEmpty();
+
+        time.advance(Duration.ofSeconds(20));
+
+        assertThat(holders.check(Map.of()).orElseThrow()).contains("b: its disk has no room");
+        assertThat(held).isNotDone();
+    }
+
+    @Test
+    void aWaitForMoreCopiesOfARegisteredFileIsNoFailedWrite() {
+        CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
+
+        time.advance(Duration.ofSeconds(20));
+
+        assertThat(holders.check(Map.of())).isEmpty();
+        assertThat(held).isNotDone();
     }
 
     @Test

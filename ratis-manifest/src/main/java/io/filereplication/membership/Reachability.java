@@ -1,0 +1,251 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import io.filereplication.status.MemberTransport;
+import io.filereplication.status.ReachReport;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Finds out which voters can connect to each other. Raft needs only the leader's own connections, but a write needs both directions and both
+ * ports. In each round, a voter requests the {@link ReachReport} of each other voter, which also tests the Raft port, and connects to its data port.
+ *
+ * <p>Time is counted in rounds, so a process that was paused blames nobody. Thread-safe. Never blocks.
+ */
+public final class Reachability {
+    /** A port counts as reached for this many rounds after its last response. */
+    private static final int REACHED_ROUNDS = 2;
+    /** A port counts as blocked after this many rounds without a response. */
+    private static final int BLOCKED_ROUNDS = 4;
+    /** A finding has an effect when it has lasted for this many rounds, because members notice a restart or a repair at different times. */
+    static final int STABLE_ROUNDS = 3;
+
+    private final NodeId self;
+    private final MemberTransport voters;
+    private final Function<NodeId, CompletableFuture<?>> dataPort;
+    private final BooleanSupplier mayLead;
+
+    /** Guarded by this object, like the fields of its values. */
+    private final Map<NodeId, Peer> peers = new TreeMap<>();
+
+    private static final class Port {
+        int silentRounds;
+        boolean hasResponded;
+        boolean isProbed;
+
+        boolean isReached() {
+            return hasResponded && silentRounds <= REACHED_ROUNDS;
+        }
+
+        boolean isBlocked() {
+            return silentRounds >= BLOCKED_ROUNDS;
+        }
+    }
+
+    private static final class Peer {
+        final Port raft = new Port();
+        final Port data = new Port();
+        /** Null before the first reply, and for an older build. */
+        @Nullable
+        ReachReport report;
+
+        @Nullable
+        Obstacle obstacle;
+
+        int obstacleRounds;
+
+        boolean isReached() {
+            return raft.isReached() && data.isReached();
+        }
+    }
+
+    /** A port that is blocked although its node runs. */
+    private record Obstacle(boolean isInbound, boolean isDataPort, boolean isRaftPort) {
+        String describe(String peer) {
+            String ports = isDataPort && isRaftPort
+                    ? "the Raft port and the data port"
+                    : isDataPort ? "the data port" : "the Raft port";
+            return isInbound
+                    ? peer + " cannot connect to " + ports + " of this node"
+                    : "this node cannot connect to " + ports + " of " + peer;
+        }
+    }
+
+    /**
+     * @param voters the other voters; none while this node takes no part
+     * @param dataPort connects to the data port of a voter. Must not block
+     */
+    public Reachability(
+            NodeId self,
+            MemberTransport voters,
+            Function<NodeId, CompletableFuture<?>> dataPort,
+            BooleanSupplier mayLead) {
+        this.self = self;
+        this.voters = voters;
+        this.dataPort = dataPort;
+        this.mayLead = mayLead;
+    }
+
+    /** Begins the next round. Call this once a second. */
+    public void probe() {
+        Set<NodeId> others = voters.others();
+        Map<NodeId, Peer> all;
+        synchronized (this) {
+            peers.keySet().retainAll(others);
+            for (NodeId id : others) {
+                Peer peer = peers.computeIfAbsent(id, unknown -> new Peer());
+                peer.raft.silentRounds = Math.min(BLOCKED_ROUNDS, peer.raft.silentRounds + 1);
+                peer.data.silentRounds = Math.min(BLOCKED_ROUNDS, peer.data.silentRounds + 1);
+                Obstacle obstacle = obstacle(peer);
+                peer.obstacleRounds = obstacle == null ? 0 : Math.min(STABLE_ROUNDS, peer.obstacleRounds + 1);
+                peer.obstacle = obstacle;
+            }
+            all = new HashMap<>(peers);
+        }
+        all.forEach((id, peer) -> {
+            if (beginProbe(peer.raft)) {
+                var unused = request(id).whenComplete((report, failure) -> {
+                    synchronized (this) {
+                        endProbe(peer.raft, failure);
+                        peer.report = failure == null ? report : peer.report;
+                    }
+                });
+            }
+            if (beginProbe(peer.data)) {
+                var unused = dataPort.apply(id).whenComplete((connected, failure) -> endProbe(peer.data, failure));
+            }
+        });
+    }
+
+    /** Requests the report of {@code voter}. Completes with null for an older build, and fails if another node has the voter's address. */
+    CompletableFuture<@Nullable ReachReport> request(NodeId voter) {
+        return voters.send(voter, ReachReport.REQUEST).<@Nullable ReachReport>thenApply(reply -> {
+            ReachReport report = ReachReport.decode(reply);
+            if (report != null && !report.id().equals(voter)) {
+                throw new IllegalStateException(report.id() + " has the address of " + voter);
+            }
+            return report;
+        });
+    }
+
+    private synchronized boolean beginProbe(Port port) {
+        boolean wasIdle = !port.isProbed;
+        port.isProbed = true;
+        return wasIdle;
+    }
+
+    private synchronized void endProbe(Port port, @Nullable Throwable failure) {
+        port.isProbed = false;
+        if (failure == null) {
+            port.hasResponded = true;
+            port.silentRounds = 0;
+        }
+    }
+
+    /** A peer whose Raft port is silent may be down, which the status reports in its own way. */
+    private @Nullable Obstacle obstacle(Peer peer) {
+        ReachReport report = peer.report;
+        if (!peer.raft.isReached()) {
+            return null;
+        }
+        if (report != null && report.isBlocked(self)) {
+            return new Obstacle(
+                    true,
+                    report.dataBlocked().contains(self),
+                    report.raftBlocked().contains(self));
+        }
+        return peer.data.isBlocked() ? new Obstacle(false, true, false) : null;
+    }
+
+    /** This node's report. */
+    public ReachReport report() {
+        boolean isFit = mayLead.getAsBoolean();
+        synchronized (this) {
+            return new ReachReport(
+                    self,
+                    isFit,
+                    select(peer -> peer.isReached()
+                                    && reachesThis(
+                                            peer, report -> report.reached().contains(self)))
+                            .size(),
+                    select(Peer::isReached),
+                    select(peer -> peer.raft.isBlocked()),
+                    select(peer -> peer.data.isBlocked()));
+        }
+    }
+
+    /** Like {@link ReachReport#links}, but with the uncertain links. The numbers are equal when the network has been the same for a while. */
+    synchronized int possibleLinks() {
+        return select(peer -> !peer.raft.isBlocked()
+                        && !peer.data.isBlocked()
+                        && reachesThis(peer, report -> !report.isBlocked(self)))
+                .size();
+    }
+
+    /** A voter of an older build has no report, and is assumed to fare like the others. */
+    private boolean reachesThis(Peer peer, Predicate<ReachReport> says) {
+        ReachReport report = peer.report;
+        return report != null ? says.test(report) : reports().stream().noneMatch(other -> other.isBlocked(self));
+    }
+
+    private synchronized Set<NodeId> select(Predicate<Peer> which) {
+        return peers.entrySet().stream()
+                .filter(peer -> which.test(peer.getValue()))
+                .map(Map.Entry::getKey)
+                .collect(Collectors.toSet());
+    }
+
+    /** The other voters. */
+    Set<NodeId> others() {
+        return voters.others();
+    }
+
+    /** The recent reports of the other voters. */
+    synchronized Collection<ReachReport> reports() {
+        return peers.values().stream()
+                .filter(peer -> peer.raft.isReached())
+                .map(peer -> peer.report)
+                .filter(Objects::nonNull)
+                .toList();
+    }
+
+    /** The running voters with which this node cannot exchange files, each with the reason. */
+    public Map<NodeId, String> withoutFiles() {
+        Map<NodeId, String> reasons = new TreeMap<>();
+        obstacles().forEach((id, obstacle) -> {
+            if (obstacle.isDataPort()) {
+                reasons.put(id, obstacle.describe("it"));
+            }
+        });
+        return reasons;
+    }
+
+    /** One sentence for each running voter to which, or from which, a port is blocked. */
+    public List<String> problems() {
+        return obstacles().entrySet().stream()
+                .map(each -> "A port is blocked: "
+                        + each.getValue().describe(each.getKey().value()) + ". Check firewalls and addresses")
+                .toList();
+    }
+
+    private synchronized Map<NodeId, Obstacle> obstacles() {
+        Map<NodeId, Obstacle> stable = new TreeMap<>();
+        peers.forEach((id, peer) -> {
+            if (peer.obstacle != null && peer.obstacleRounds >= STABLE_ROUNDS) {
+                stable.put(id, peer.obstacle);
+            }
+        });
+        return stable;
+    }
+}

@@ -1,0 +1,141 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
+import io.filereplication.status.ReachReport;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Transfers the leadership to a voter that is better connected than this leader, and before this leader stops.
+ *
+ * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than the leader, and enough
+ * for a quorum. The leader's links count until they are known to be blocked, and the successor's only while they are known to work. So the
+ * leadership stays if a third voter fails. Each voter counts its own links, whoever leads, so the leadership cannot go round in circles while
+ * the network stays as it is.
+ *
+ * <p>One thread at a time calls {@link #check}. Any thread may call {@link #resign}.
+ */
+public final class Succession {
+    private static final Logger LOG = LoggerFactory.getLogger(Succession.class);
+    /** A transfer holds writes back until it ends, so the pause after one that fails doubles between these numbers of rounds. */
+    private static final int MIN_PAUSE_ROUNDS = 4;
+
+    private static final int MAX_PAUSE_ROUNDS = 64;
+    /** A stopping leader waits this long for the voters' reports. */
+    private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(2);
+
+    private final Reachability reachability;
+    private final Raft raft;
+    private final NodeLog log;
+
+    private @Nullable NodeId better;
+    private int betterRounds;
+    private int pauseRounds;
+    private int roundsToWait;
+
+    /** This node's Raft server. No method blocks. */
+    public interface Raft {
+        boolean isLeader();
+
+        /** The highest log index that {@code voter} knows to be committed, or -1. */
+        long commitIndex(NodeId voter);
+
+        /** Completes within a few seconds. A leader that accepts no connections sees a failure even if {@code successor} has taken over. */
+        CompletableFuture<?> transferTo(NodeId successor);
+    }
+
+    public Succession(Reachability reachability, Raft raft, NodeLog log) {
+        this.reachability = reachability;
+        this.raft = raft;
+        this.log = log;
+    }
+
+    /** Call this after each round of probes. Never blocks. */
+    public void check() {
+        if (!raft.isLeader()) {
+            betterRounds = 0;
+            pauseRounds = 0;
+            roundsToWait = 0;
+            return;
+        }
+        NodeId found = betterVoter();
+        betterRounds = found == null ? 0 : better == null ? 1 : betterRounds + 1;
+        better = found;
+        roundsToWait = Math.max(0, roundsToWait - 1);
+        if (found == null) {
+            pauseRounds = 0;
+        } else if (betterRounds >= Reachability.STABLE_ROUNDS && roundsToWait == 0) {
+            pauseRounds = Math.min(MAX_PAUSE_ROUNDS, Math.max(MIN_PAUSE_ROUNDS, 2 * pauseRounds));
+            roundsToWait = pauseRounds;
+            var unused = transfer(found, "more voters can connect to it than to this node");
+        }
+    }
+
+    private @Nullable NodeId betterVoter() {
+        int needed = Math.max(
+                reachability.possibleLinks() + 1, (reachability.others().size() + 1) / 2);
+        return reachability.reports().stream()
+                .filter(report -> report.mayLead() && report.links() >= needed)
+                .max(Comparator.comparingInt(ReachReport::links)
+                        .thenComparingLong(report -> raft.commitIndex(report.id())))
+                .map(ReachReport::id)
+                .orElse(null);
+    }
+
+    /** If this node leads, and a quorum remains without it, hands over to the best connected voter. Completes within a few seconds, and never exceptionally. */
+    public CompletableFuture<?> resign() {
+        if (!raft.isLeader()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        // The reports of the last round may be from voters that have stopped since.
+        Set<NodeId> others = reachability.others();
+        int quorum = (others.size() + 1) / 2 + 1;
+        Map<NodeId, Optional<ReachReport>> running = new ConcurrentHashMap<>();
+        CompletableFuture<Boolean> hasQuorum = new CompletableFuture<>();
+        CompletableFuture<?>[] replies = others.stream()
+                .map(voter -> reachability.request(voter).thenAccept(report -> {
+                    running.put(voter, Optional.ofNullable(report));
+                    if (running.size() >= quorum) {
+                        hasQuorum.complete(true);
+                    }
+                }))
+                .toArray(CompletableFuture<?>[]::new);
+        var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
+        return hasQuorum
+                .completeOnTimeout(false, REPORT_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+                .thenCompose(isUseful -> best(isUseful ? running : Map.of())
+                        .map(successor -> transfer(successor, "this node is stopping"))
+                        .orElseGet(() -> CompletableFuture.completedFuture(false)));
+    }
+
+    /** A voter of an older build has no report, and comes last. */
+    private Optional<NodeId> best(Map<NodeId, Optional<ReachReport>> voters) {
+        return voters.entrySet().stream()
+                .filter(voter -> voter.getValue().map(ReachReport::mayLead).orElse(true))
+                .max(Comparator.comparingInt((Map.Entry<NodeId, Optional<ReachReport>> voter) ->
+                                voter.getValue().map(ReachReport::links).orElse(-1))
+                        .thenComparingLong(voter -> raft.commitIndex(voter.getKey())))
+                .map(Map.Entry::getKey);
+    }
+
+    private CompletableFuture<Boolean> transfer(NodeId successor, String reason) {
+        log.info(LOG, "transfers the leadership to {}, because {}", successor, reason);
+        return raft.transferTo(successor).handle((done, failure) -> {
+            if (failure != null && raft.isLeader()) {
+                log.warn(LOG, "cannot transfer the leadership to {}: {}", successor, Reasons.of(failure));
+            }
+            return failure == null;
+        });
+    }
+}

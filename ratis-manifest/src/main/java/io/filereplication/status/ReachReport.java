@@ -1,0 +1,77 @@
+package io.filereplication.status;
+
+import io.filereplication.NodeId;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.status.proto.StatusProtocol.ReachProto;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The voters to which a member can connect. A voter is in none of the sets while its state is uncertain. Not for programs.
+ *
+ * @param mayLead true if the member votes, applies the log, and is not stopping
+ * @param links the number of voters in {@code reached} that also reach the member
+ * @param reached the voters that the member has just reached on both ports
+ * @param raftBlocked the voters whose Raft port it has not reached for some seconds
+ * @param dataBlocked the same for the data port
+ */
+public record ReachReport(
+        NodeId id, boolean mayLead, int links, Set<NodeId> reached, Set<NodeId> raftBlocked, Set<NodeId> dataBlocked) {
+    /** The request for a report. */
+    public static final ByteString REQUEST = StatusRequestProto.newBuilder()
+            .setMagic(StatusMessages.MAGIC)
+            .setReach(true)
+            .build()
+            .toByteString();
+
+    /** Returns true if either port of {@code voter} is blocked for this member. */
+    public boolean isBlocked(NodeId voter) {
+        return raftBlocked.contains(voter) || dataBlocked.contains(voter);
+    }
+
+    /** Encodes the reply to {@link #REQUEST}. */
+    public ByteString encode() {
+        return NodeStatusProto.newBuilder()
+                .setReachReport(ReachProto.newBuilder()
+                        .setId(id.value())
+                        .setMayLead(mayLead)
+                        .setLinks(links)
+                        .addAllReached(names(reached))
+                        .addAllRaftBlocked(names(raftBlocked))
+                        .addAllDataBlocked(names(dataBlocked)))
+                .build()
+                .toByteString();
+    }
+
+    /** Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to 0.3.0. */
+    public static @Nullable ReachReport decode(ByteString reply) {
+        try {
+            NodeStatusProto status = NodeStatusProto.parseFrom(reply);
+            ReachProto message = status.getReachReport();
+            return !status.hasReachReport()
+                    ? null
+                    : new ReachReport(
+                            NodeId.of(message.getId()),
+                            message.getMayLead(),
+                            message.getLinks(),
+                            named(message.getReachedList()),
+                            named(message.getRaftBlockedList()),
+                            named(message.getDataBlockedList()));
+        } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
+            return null;
+        }
+    }
+
+    private static List<String> names(Set<NodeId> ids) {
+        return ids.stream().map(NodeId::value).toList();
+    }
+
+    private static Set<NodeId> named(List<String> names) {
+        return names.stream().map(NodeId::of).collect(Collectors.toSet());
+    }
+}

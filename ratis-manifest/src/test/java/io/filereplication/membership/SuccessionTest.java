@@ -1,0 +1,253 @@
+package io.filereplication.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.NodeId;
+import io.filereplication.log.NodeLog;
+import io.filereplication.status.MemberTransport;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Voters probe each other over a simulated network, in a random order in each round. {@code n1} leads at first. */
+final class SuccessionTest {
+    private final Map<Integer, Node> nodes = new TreeMap<>();
+    private final Set<Route> blocked = new HashSet<>();
+    private final Set<Integer> older = new HashSet<>();
+    private final Set<Integer> unfit = new HashSet<>();
+    private final List<Integer> transfers = new ArrayList<>();
+    private final Random random = new Random(1);
+    private int leader = 1;
+    private boolean transfersFail;
+
+    enum Port {
+        RAFT,
+        DATA
+    }
+
+    private record Route(int from, int to, Port port) {}
+
+    private static NodeId id(int number) {
+        return NodeId.of("n" + number);
+    }
+
+    private static int number(NodeId id) {
+        return Integer.parseInt(id.value().substring(1));
+    }
+
+    private final class Node implements MemberTransport, Succession.Raft {
+        final int self;
+        final Reachability reachability;
+        final Succession succession;
+
+        Node(int self) {
+            this.self = self;
+            reachability =
+                    new Reachability(id(self), this, voter -> connect(voter, Port.DATA), () -> !unfit.contains(self));
+            succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
+        }
+
+        private CompletableFuture<Node> connect(NodeId voter, Port port) {
+            return blocked.contains(new Route(self, number(voter), port))
+                    ? CompletableFuture.failedFuture(new IOException("refused"))
+                    : CompletableFuture.completedFuture(nodes.get(number(voter)));
+        }
+
+        @Override
+        public Set<NodeId> others() {
+            return nodes.keySet().stream()
+                    .filter(other -> other != self)
+                    .map(SuccessionTest::id)
+                    .collect(Collectors.toSet());
+        }
+
+        @Override
+        public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+            return connect(member, Port.RAFT)
+                    .thenApply(node -> older.contains(node.self)
+                            ? ByteString.EMPTY
+                            : node.reachability.report().encode());
+        }
+
+        @Override
+        public boolean isLeader() {
+            return leader == self;
+        }
+
+        @Override
+        public long commitIndex(NodeId voter) {
+            return number(voter);
+        }
+
+        @Override
+        public CompletableFuture<?> transferTo(NodeId successor) {
+            transfers.add(number(successor));
+            if (transfersFail) {
+                return CompletableFuture.failedFuture(new IOException("it does not catch up"));
+            }
+            leader = number(successor);
+            return CompletableFuture.completedFuture(null);
+        }
+    }
+
+    private void start(int voters) {
+        for (int number = 1; number <= voters; number++) {
+            nodes.put(number, new Node(number));
+        }
+        pass(5);
+    }
+
+    private void pass(int rounds) {
+        for (int round = 0; round < rounds; round++) {
+            List<Node> order = new ArrayList<>(nodes.values());
+            Collections.shuffle(order, random);
+            for (Node node : order) {
+                if (!older.contains(node.self)) {
+                    node.reachability.probe();
+                    node.succession.check();
+                }
+            }
+        }
+    }
+
+    private void block(int from, int to, Port... ports) {
+        for (Port port : ports.length == 0 ? Port.values() : ports) {
+            blocked.add(new Route(from, to, port));
+        }
+    }
+
+    private void isolate(int node) {
+        for (int other : nodes.keySet()) {
+            block(node, other);
+            block(other, node);
+        }
+    }
+
+    private List<String> problems(int node) {
+        return nodes.get(node).reachability.problems();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aLeaderThatAcceptsNothingOnAPortHandsOverOnce(Port port) {
+        start(3);
+        block(2, 1, port);
+        block(3, 1, port);
+
+        pass(8);
+        assertThat(leader).isNotEqualTo(1);
+        pass(100);
+
+        assertThat(transfers).hasSize(1);
+        assertThat(problems(1)).hasSize(2).allMatch(problem -> problem.contains("port of this node"));
+        assertThat(nodes.get(1).reachability.withoutFiles()).hasSize(port == Port.DATA ? 2 : 0);
+        blocked.clear();
+        pass(3);
+        assertThat(problems(1)).isEmpty();
+    }
+
+    @Test
+    void theVoterThatAllReachLeadsIfOneLinkIsCut() {
+        start(3);
+        block(1, 3);
+        block(3, 1);
+
+        pass(100);
+
+        assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void theLeaderStaysWhileAFollowerComesAndGoes() {
+        start(3);
+        for (int rounds = 1; rounds < 50; rounds++) {
+            isolate(2);
+            pass(rounds % 10);
+            assertThat(problems(1)).isEmpty();
+            blocked.clear();
+            nodes.put(2, new Node(2));
+            for (int round = 0; round < 5; round++) {
+                pass(1);
+                assertThat(nodes.keySet()).allMatch(node -> problems(node).isEmpty());
+            }
+        }
+        assertThat(transfers).isEmpty();
+    }
+
+    @Test
+    void theLeadershipComesToRestInEveryNetwork() {
+        start(5);
+        for (int network = 0; network < 60; network++) {
+            blocked.clear();
+            for (int i = random.nextInt(16); i > 0; i--) {
+                block(1 + random.nextInt(5), 1 + random.nextInt(5), Port.values()[random.nextInt(2)]);
+            }
+            pass(30);
+            transfers.clear();
+            pass(30);
+            assertThat(transfers).as("%s", blocked).isEmpty();
+        }
+    }
+
+    @Test
+    void aVoterThatMayNotLeadOrHasAnOlderBuildIsNotChosen() {
+        older.add(3);
+        unfit.add(2);
+        start(3);
+        block(2, 1);
+        block(3, 1);
+        pass(20);
+        assertThat(transfers).isEmpty();
+
+        unfit.clear();
+        pass(8);
+
+        assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void aTransferThatFailsIsRepeatedAtGrowingIntervals() {
+        start(3);
+        transfersFail = true;
+        block(2, 1);
+
+        pass(120);
+
+        assertThat(transfers).hasSize(5);
+    }
+
+    @Test
+    void aStoppingLeaderHandsOverToAVoterThatMayLead() {
+        older.add(2);
+        unfit.add(3);
+        start(3);
+        assertThat(nodes.get(3).succession.resign()).isCompleted();
+        assertThat(transfers).isEmpty();
+
+        assertThat(nodes.get(1).succession.resign()).isCompleted();
+
+        assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void aStoppingLeaderDoesNotHandOverIfNoQuorumRemains() {
+        start(3);
+        isolate(3);
+
+        assertThat(nodes.get(1).succession.resign()).isCompleted();
+
+        assertThat(transfers).isEmpty();
+    }
+}

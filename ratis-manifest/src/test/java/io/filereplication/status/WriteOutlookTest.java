@@ -1,0 +1,52 @@
+package io.filereplication.status;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.NodeId;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+final class WriteOutlookTest {
+    private static final List<NodeId> IDS = List.of(NodeId.of("n1"), NodeId.of("n2"), NodeId.of("n3"));
+
+    /** All members follow n1. Only n2 has statistics, as if the others had an older build. */
+    private static WriteOutlook outlook(long writesFailing) {
+        Map<NodeId, MemberAnswer<NodeStatus>> replies = new TreeMap<>();
+        List<NodeStatus.Member> members =
+                IDS.stream().map(id -> new NodeStatus.Member(id, "", "", false)).toList();
+        for (NodeId id : IDS) {
+            NodeStatus.Role role = id.equals(IDS.get(0)) ? NodeStatus.Role.LEADER : NodeStatus.Role.FOLLOWER;
+            Map<String, Long> statistics = id.equals(IDS.get(1)) ? Map.of("writes_failing", writesFailing) : Map.of();
+            replies.put(
+                    id,
+                    new MemberAnswer.Answered<>(new NodeStatus(
+                            id,
+                            role,
+                            IDS.get(0),
+                            1,
+                            5,
+                            5,
+                            0,
+                            0,
+                            true,
+                            true,
+                            5,
+                            members,
+                            List.of(),
+                            List.of(),
+                            statistics)));
+        }
+        return WriteOutlook.of(new GroupOverview(replies, Set.of(), -1));
+    }
+
+    @Test
+    void writesDoNotGoOnIfAMemberReportsFailuresAlthoughAllFollowTheLeader() {
+        assertThat(outlook(0).sentence()).isEqualTo("writes go on, also if 1 voter fails");
+
+        assertThat(outlook(1).sentence()).isEqualTo("writes fail on n2");
+        assertThat(outlook(1).goesOn()).isFalse();
+    }
+}
