@@ -23,6 +23,9 @@ import org.jspecify.annotations.Nullable;
  * until this node and a quorum of the voters hold the bytes durably, and then registers the change. {@link #close}
  * drops a change that was not committed.
  *
+ * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. In a group that S3 clients
+ * use, a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go back.
+ *
  * <p>Not thread-safe. A change can be committed once.
  */
 public interface FileChange extends AutoCloseable {

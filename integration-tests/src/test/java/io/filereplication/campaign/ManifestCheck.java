@@ -40,7 +40,9 @@ final class ManifestCheck {
                 requireEqual(
                         "The " + view.name() + " at index " + view.index(),
                         view.files(),
-                        digests(timeline.at(view.index()), view.wanted()));
+                        digests(
+                                timeline.at(view.index()),
+                                view.wanted().and(file -> !file.path().isHidden())));
             }
         }
     }
