@@ -25,8 +25,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
+import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
@@ -46,6 +48,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the kept files. A put
  * that relied on the promise was then either applied here before the manifest was read, or can never be applied.
+ *
+ * <p>Each delete ends a round, and a large change takes many rounds. So the collector spares the bytes of unregistered puts until a scan runs
+ * or space is needed.
  *
  * <p>Thread-safe. One collection runs at a time. If files wait for the end of a round, the collector requests it, and then runs again.
  */
@@ -82,6 +87,8 @@ final class Collector {
     private final AtomicLong waitingBytes = new AtomicLong();
 
     private final Lock collecting;
+    /** True while a planned collection waits for a worker or for the lock. */
+    private final AtomicBoolean isQueued = new AtomicBoolean();
     /** No collection for free space runs before this time, in nanoseconds. */
     private volatile long exhaustedUntil;
 
@@ -175,8 +182,13 @@ final class Collector {
                 return;
             }
             long round = host.manifest().round();
-            collect(missing);
-            if (mayFitAfterRound(missing.bytes()) && awaitEnd(round)) {
+            abandonPuts(file -> true);
+            // The trash gives way only if parts and other waiting files do not free enough.
+            if (countedBytes(journal.removed().values().stream().filter(file -> !file.isLost())) < missing.bytes()) {
+                collect(missing);
+            }
+            if (mayFitAfterRound(missing.bytes())) {
+                awaitEnd(round);
                 collect(missing);
             }
             if (missing.bytes() > 0) {
@@ -192,7 +204,7 @@ final class Collector {
         return missingBytes > 0 && waiting > 0 && missingBytes <= waiting + trash.countedBytes() && isAllowed();
     }
 
-    private boolean awaitEnd(long round) {
+    private void awaitEnd(long round) {
         CompletableFuture<?> ended = host.endRound().apply(round);
         Deadline deadline = new Deadline(host.scheduler(), ROUND_TIMEOUT);
         try {
@@ -201,15 +213,14 @@ final class Collector {
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return false;
         }
-        return host.manifest().round() > round;
     }
 
     /** Collects all files that may go. Files whose deletion fails stay for the next collection. */
     void collect() throws StorageException {
         collecting.lock();
         try {
+            abandonPuts(file -> true);
             collect(() -> 0);
         } finally {
             collecting.unlock();
@@ -221,13 +232,35 @@ final class Collector {
             return;
         }
         long round = host.manifest().round();
-        List<Kept> all = kept.all();
+        journal.removed().entrySet().removeIf(file -> kept.get(file.getKey()) == null);
+        List<Kept> unneeded = unneeded();
+        trash.expire();
+        removeKept(unneeded, round);
+        long missing = space.bytes();
+        trash.trim(missing);
+        planNext(unneeded, round, missing > 0 && space.bytes() > 0);
+    }
+
+    private List<Kept> unneeded() {
+        List<Kept> all = kept.all().stream()
+                .filter(file -> !file.isForeign())
+                .filter(file -> !file.isExpected() || journal.removed().containsKey(file.name()))
+                .toList();
+        Predicate<String> isMissing =
+                all.stream().allMatch(file -> file.path() != null) ? name -> false : missing()::contains;
+        return all.stream().filter(file -> !isNeeded(file, isMissing)).toList();
+    }
+
+    /** Stops sparing these kept files, and deletes the idle partial files that no registered file needs. */
+    private void abandonPuts(Predicate<Kept> isMeant) throws StorageException {
+        if (!isAllowed()) {
+            return;
+        }
+        kept.all().stream().filter(isMeant).forEach(Kept::abandon);
         List<String> partials = partials();
-        boolean areAllKnown =
-                partials.isEmpty() && all.stream().allMatch(file -> file.path() != null || file.isForeign());
-        Predicate<String> isMissing = areAllKnown ? name -> false : missing()::contains;
+        Set<String> missing = partials.isEmpty() ? Set.of() : missing();
         for (String partial : partials) {
-            if (!isMissing.test(partial) && receiving.add(partial)) {
+            if (!missing.contains(partial) && receiving.add(partial)) {
                 try {
                     disk.delete(Names.inPartial(partial));
                 } catch (StorageException e) {
@@ -237,14 +270,6 @@ final class Collector {
                 }
             }
         }
-        List<Kept> unneeded = all.stream()
-                .filter(file -> !file.isForeign() && !isNeeded(file, isMissing))
-                .toList();
-        trash.expire();
-        removeKept(unneeded, round);
-        long missing = space.bytes();
-        trash.trim(missing);
-        planNext(unneeded, round, missing > 0 && space.bytes() > 0);
     }
 
     private List<String> partials() throws StorageException {
@@ -419,10 +444,20 @@ final class Collector {
     Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
         String directory = path.isEmpty() || path.endsWith("/") ? path : path + "/";
         Predicate<FilePath> isMeant = each -> each.startsWith(directory) || each.value().equals(path);
+        Predicate<Kept> mayBeMeant = file -> {
+            FilePath known = file.path();
+            return known == null || isMeant.test(known);
+        };
         List<Removed> waiting;
+        // A slow member gets a file after its deletion, and a failed restore leaves a link.
+        List<Kept> unlisted;
         Emptied emptied;
         collecting.lockInterruptibly();
         try {
+            abandonPuts(mayBeMeant);
+            unlisted = unneeded().stream()
+                    .filter(file -> mayBeMeant.test(file) && !journal.removed().containsKey(file.name()))
+                    .toList();
             waiting = journal.removed().values().stream()
                     .filter(file -> isMeant.test(file.entry().path()) && kept.get(file.name()) != null)
                     .toList();
@@ -433,9 +468,17 @@ final class Collector {
         }
         Predicate<Removed> remains = file -> file.discarded().equals(journal.removed().get(file.name()))
                 && kept.get(file.name()) != null;
+        // The files of a put that is under way are none of the trash's.
+        Predicate<Kept> isLeft = file ->
+                !file.isExpected() && kept.isUnused(file, Long.MAX_VALUE) && !isNeeded(file, name -> false);
+        LongSupplier remaining = () -> waiting.stream().filter(remains).count()
+                + unlisted.stream().filter(isLeft).count();
         Deadline deadline = new Deadline(host.scheduler(), timeout);
-        while (waiting.stream().anyMatch(remains) && isAllowed() && !deadline.isOver()) {
+        while (remaining.getAsLong() > 0 && isAllowed()) {
             plan(URGENT_ROUND, host.manifest().round());
+            if (deadline.isOver()) {
+                break;
+            }
             host.scheduler().sleep(POLL);
         }
         disk.sync(Names.KEPT);
@@ -444,7 +487,7 @@ final class Collector {
         return new Emptied(
                 emptied.files() + gone.size(),
                 emptied.bytes() + gone.stream().mapToLong(file -> file.entry().sizeBytes()).sum(),
-                emptied.remainingFiles() + waiting.stream().filter(remains).count());
+                emptied.remainingFiles() + remaining.getAsLong());
     }
 
     /** Collects after {@code pause} at the latest, and ends {@code round} before. */
@@ -474,22 +517,30 @@ final class Collector {
             return;
         }
         if (host.manifest().round() > due.round()) {
-            host.scheduler().executeSoon(this::collectAgain);
+            collectSoon();
             return;
         }
         // After a failure, the collection plans the next attempt.
-        var unused = host.endRound()
-                .apply(due.round())
-                .whenComplete((done, failure) -> host.scheduler().executeSoon(this::collectAgain));
+        var unused = host.endRound().apply(due.round()).whenComplete((done, failure) -> collectSoon());
+    }
+
+    private void collectSoon() {
+        if (isQueued.compareAndSet(false, true)) {
+            host.scheduler().executeSoon(this::collectAgain);
+        }
     }
 
     private void collectAgain() {
-        // The end of a round allows more deletions.
-        exhaustedUntil = host.scheduler().nanoTime();
+        collecting.lock();
         try {
-            collect();
+            isQueued.set(false);
+            // The end of a round allows more deletions.
+            exhaustedUntil = host.scheduler().nanoTime();
+            collect(() -> 0);
         } catch (StorageException e) {
             log.failure(LOG, "cannot delete kept files; will retry", e);
+        } finally {
+            collecting.unlock();
         }
     }
 }

@@ -65,6 +65,7 @@ final class KeptFiles {
         private volatile long inode;
         private volatile Sharing sharing = Sharing.NONE;
         private volatile boolean isStale;
+        private volatile boolean isExpected;
         /** Null if the file must be hashed before use, for example because an earlier process left it. */
         private volatile @Nullable FileStamp stamp;
         /** Null if an earlier process left the file and the journal does not know it. */
@@ -109,6 +110,15 @@ final class KeptFiles {
          */
         boolean isStale() {
             return isStale;
+        }
+
+        /** Returns true if the file was promised to a put that may still be under way, also if the round of the promise is over. */
+        boolean isExpected() {
+            return isExpected;
+        }
+
+        void abandon() {
+            isExpected = false;
         }
 
         /** Called after a hash for the file's own path. */
@@ -535,6 +545,7 @@ final class KeptFiles {
             // Read the round once, because it may change between storing and returning it.
             long now = round.getAsLong();
             file.round = now;
+            file.isExpected = true;
             return now;
         } finally {
             lock.unlock();

@@ -73,8 +73,6 @@ final class Trash {
     private static final int SPARE_PART = 100;
     /** The waiting files may exceed the limit by this part (1/10) of it. */
     private static final int EXCESS_PART = 10;
-    /** Blocks of usual file systems are not larger. */
-    private static final int MAX_BLOCK_BYTES = 64 << 10;
 
     private static final Logger LOG = LoggerFactory.getLogger(Trash.class);
 
@@ -348,11 +346,8 @@ final class Trash {
 
     /** Deletes the oldest files until the trash is within its limit, and has freed {@code missingBytes} for a new file. */
     void trim(long missingBytes) {
-        long obtainable = batches.values().stream()
-                .mapToLong(batch -> batch.bytes + (long) batch.files * MAX_BLOCK_BYTES)
-                .sum();
         // A file that does not fit in any case must not empty the trash.
-        boolean helps = missingBytes > 0 && missingBytes <= obtainable;
+        boolean helps = missingBytes > 0 && missingBytes <= countedBytes();
         var unused = evict(Math.max(countedBytes() - maxBytes, helps ? missingBytes + maxBytes / SPARE_PART : 0));
     }
 

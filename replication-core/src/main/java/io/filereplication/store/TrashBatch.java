@@ -9,6 +9,7 @@ import io.filereplication.disk.Names;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.Arrays;
+import java.util.BitSet;
 import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.Set;
@@ -23,6 +24,10 @@ final class TrashBatch {
     static final String LIST = "list";
 
     private static final Pattern NAME = Pattern.compile("[1-9][0-9]{0,16}");
+    /** With these values, about 3 % of the lookups for other files need a stat. */
+    private static final int BITS_PER_FILE = 8;
+
+    private static final int PROBES = 3;
 
     final long number;
     final int files;
@@ -38,6 +43,8 @@ final class TrashBatch {
     final long maxCreatedMillis;
     /** Sorted hashes of the names of the files above 1 MiB. */
     private final int[] large;
+    /** A Bloom filter of the names. Members request new files from each other before they are here, and without a creation time. */
+    private final BitSet names;
 
     /** {@code present} is in path order, and not empty. */
     TrashBatch(long number, List<DeletedFile> present) {
@@ -62,6 +69,18 @@ final class TrashBatch {
                 .mapToInt(entry -> Names.of(entry).hashCode())
                 .sorted()
                 .toArray();
+        this.names = new BitSet(files * BITS_PER_FILE);
+        for (FileEntry entry : entries) {
+            for (int probe = 0; probe < PROBES; probe++) {
+                names.set(bit(Names.of(entry), probe));
+            }
+        }
+    }
+
+    private int bit(String name, int probe) {
+        long mixed = (name.hashCode() + ((long) probe << Integer.SIZE)) * 0x9E3779B97F4A7C15L;
+        mixed = (mixed ^ (mixed >>> Integer.SIZE)) * 0x9E3779B97F4A7C15L;
+        return (int) ((mixed >>> Integer.SIZE) % names.size());
     }
 
     /** The numbers of all directories on the disk, in order. */
@@ -102,9 +121,12 @@ final class TrashBatch {
         if (ContentIndex.covers(sizeBytes)) {
             return Arrays.binarySearch(large, name.hashCode()) >= 0;
         }
-        boolean isOfThatTime = createdAt == null
+        boolean mayHave = createdAt == null
                 || (createdAt.toEpochMilli() >= minCreatedMillis && createdAt.toEpochMilli() <= maxCreatedMillis);
-        return isOfThatTime && first.compareTo(path) <= 0 && path.compareTo(last) <= 0;
+        for (int probe = 0; mayHave && probe < PROBES; probe++) {
+            mayHave = names.get(bit(name, probe));
+        }
+        return mayHave && first.compareTo(path) <= 0 && path.compareTo(last) <= 0;
     }
 
     /** Returns false if no path of the directory begins with {@code prefix}. */

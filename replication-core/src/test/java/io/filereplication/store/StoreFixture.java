@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** Shared by the tests of the store: a manifest, a clock that stands still, entries and their bytes. */
 public final class StoreFixture {
@@ -180,6 +181,10 @@ public final class StoreFixture {
     /** Runs tasks on request. A sleep advances the clock. */
     static final class StillTime implements Scheduler {
         final Deque<Runnable> later = new ArrayDeque<>();
+        /** If not null, all workers are busy, and new tasks wait here. */
+        @Nullable
+        Deque<Runnable> queued;
+
         Duration slept = Duration.ZERO;
         Duration lastDelay = Duration.ZERO;
 
@@ -190,7 +195,11 @@ public final class StoreFixture {
 
         @Override
         public void execute(Runnable task) {
-            task.run();
+            if (queued == null) {
+                task.run();
+            } else {
+                queued.add(task);
+            }
         }
 
         @Override

@@ -22,7 +22,9 @@ import io.filereplication.store.LocalFiles.Emptied;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.OptionalLong;
 import org.junit.jupiter.api.BeforeEach;
@@ -352,10 +354,114 @@ final class TrashTest {
     void aFileThatCannotFitTakesNoSpace() throws Exception {
         disk = new MemoryDisk(8 * MIB);
         start();
-        lose("a", SMALL);
+        for (int i = 0; i < 100; i++) {
+            lose("a" + i, SMALL);
+        }
         settle();
         assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
+        assertThat(listed()).hasSize(100);
+    }
+
+    @Test
+    void aNewFileGetsTheSpaceOfPartsBeforeThatOfTheTrash() throws Exception {
+        disk = new MemoryDisk(30 * MIB);
+        startWith(Duration.ofDays(1), 30 * MIB);
+        lose("a", bytes(8 * MIB, 1));
+        settle();
+        lose(FilePath.HIDDEN_PREFIX + "part", bytes(12 * MIB, 2));
+        store.beginPut(FilePath.of("new"), 12 * MIB).close();
         assertThat(listed()).containsExactly("a");
+    }
+
+    /** Holds a file for the put of another member. */
+    private FileEntry hold(String path) throws StorageException {
+        FileEntry entry = entry(path, SMALL, Instant.EPOCH);
+        store.keep(List.of(StoreFixture.receive(store, entry, SMALL)));
+        assertThat(store.hold(List.of(entry), false)).containsExactly(fixture.manifest.round());
+        return entry;
+    }
+
+    private FileEntry receiveHalf(String path) throws StorageException {
+        FileEntry entry = entry(path, bytes(2 * MIB, 1), Instant.EPOCH);
+        try (PartialFile partial = store.receive(entry)) {
+            partial.append(ByteBuffer.wrap(bytes(2 * MIB, 1), 0, MIB));
+        }
+        return entry;
+    }
+
+    /** A change whose first files were deleted before its last one arrives would never end. */
+    @Test
+    void theRoundsOfOtherDeletesSpareTheFilesOfASlowPut() throws Exception {
+        FileEntry held = hold("first");
+        FileEntry interrupted = receiveHalf("second");
+        for (int i = 0; i < 3; i++) {
+            lose("other" + i, SMALL);
+            settle();
+        }
+        assertThat(fixture.endedRounds).hasSize(3);
+        assertThat(store.isKept(held)).isTrue();
+        assertThat(store.received(interrupted)).isEqualTo(MIB);
+
+        store.collect();
+        settle();
+        assertThat(disk.list(Names.KEPT)).as("after a scan").isEmpty();
+        assertThat(disk.list(Names.PARTIAL)).isEmpty();
+    }
+
+    @Test
+    void aNewFileGetsTheSpaceOfAPutThatWasNeverRegistered() throws Exception {
+        disk = new MemoryDisk(8 * MIB);
+        start();
+        FileEntry held = hold("a");
+        assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
+        settle();
+        assertThat(store.isKept(held)).isFalse();
+    }
+
+    /** A slow member got these versions only after they were deleted or replaced, so its trash does not list them. */
+    @Test
+    void emptyingAlsoTakesTheCopiesThatNeverHadTheirPath() throws Exception {
+        FileEntry late = hold("secret/a");
+        receiveHalf("secret/b");
+        FileEntry registered = hold("secret/c");
+        fixture.manifest.register(registered);
+        FileEntry other = hold("other");
+
+        assertThat(store.emptyTrash("secret", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 1));
+        assertThat(disk.list(Names.PARTIAL)).isEmpty();
+        assertThat(store.isKept(late)).as("promised").isTrue();
+        settle();
+        assertThat(store.emptyTrash("secret", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
+        assertThat(disk.list(Names.KEPT)).containsExactlyInAnyOrder(Names.of(registered), Names.of(other));
+    }
+
+    /** Otherwise they would all wait for a long collection, and no worker would be left to pull. */
+    @Test
+    void collectionsThatAreDueShareOneWorker() throws Exception {
+        Deque<Runnable> queued = new ArrayDeque<>();
+        for (int i = 0; i < 3; i++) {
+            lose("a" + i, SMALL);
+            fixture.scheduler.queued = queued;
+            settle();
+            fixture.scheduler.queued = null;
+        }
+        assertThat(queued).hasSize(1);
+        queued.remove().run();
+        assertThat(onDisk()).hasSize(3);
+    }
+
+    /** The operator has deleted the file on the disk before the log did. */
+    @Test
+    void aFileThatWasGoneAlreadyIsForgotten() throws Exception {
+        disk = new MemoryDisk(8 * MIB);
+        start();
+        FileEntry gone = put("gone", bytes(4 * MIB, 1));
+        disk.delete("gone");
+        change(List.of(), SMALL, gone);
+        settle();
+        fixture.endedRounds.clear();
+        assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
+        assertThat(fixture.endedRounds).as("rounds that cannot free anything").isEmpty();
     }
 
     @Test
@@ -473,7 +579,11 @@ final class TrashTest {
         List<String> calls = List.of("stat", "list", "read", "link");
         long before = calls.stream().mapToLong(counted::count).sum();
         for (int size : new int[] {100, MIB + 1}) {
-            put(name + size, bytes(size, name.hashCode()));
+            byte[] content = bytes(size, name.hashCode());
+            // The next member of the chain requests the file before it is here.
+            assertThat(store.open(FilePath.of(name + size), StoreFixture.digests(content).whole(), size))
+                    .isInstanceOf(Opening.NotHere.class);
+            put(name + size, content);
         }
         return calls.stream().mapToLong(counted::count).sum() - before;
     }
