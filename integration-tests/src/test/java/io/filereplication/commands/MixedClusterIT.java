@@ -53,6 +53,12 @@ class MixedClusterIT {
             start("n2", present);
             start("n3", released);
             running.awaitWell("n2");
+            running.use(present);
+            Result emptied = running.on("n2", "trash", "empty", "--json");
+            assertThat(emptied.code()).isEqualTo(8);
+            assertThat(emptied.json())
+                    .extracting(member -> member.get("outcome").getStringValue())
+                    .containsExactly("too_old", "emptied", "too_old");
             for (String leader : List.of("n1", "n2")) {
                 lead(leader);
                 for (String node : List.of("n1", "n2")) {

@@ -114,10 +114,11 @@ final class BackupCommand extends ControlCommand {
         if (check) {
             return stored.check();
         }
-        if (keep != null && !prune && "".equals(givenPrefix)) {
+        if (keep != null && "".equals(givenPrefix)) {
             streams.err()
                     .println(
-                            "--prefix is empty, perhaps because a variable is: this is a backup of all files, and --keep"
+                            "--prefix is empty, perhaps because a variable is: "
+                                    + (prune ? "--prune" : "this is a backup of all files, and --keep")
                                     + " prunes the backups of all files");
         }
         Path written = prune ? null : write(backups);

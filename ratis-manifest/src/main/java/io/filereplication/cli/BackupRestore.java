@@ -69,6 +69,10 @@ final class BackupRestore {
     private long differing;
     private long lost;
     private long others;
+    /** Deleted files that only the wider meaning of the backup's prefix includes, as {@code shop-archive/a} for {@code shop}. */
+    private long beside;
+
+    private @Nullable FilePath firstBeside;
 
     BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths, Options options)
             throws CommandFailure {
@@ -114,6 +118,7 @@ final class BackupRestore {
             compare(options.delete() ? puts::add : parts::add, deletes);
             requireConsent();
             if (lost == 0) {
+                warnIfAmbiguous(commit);
                 addAll(deletes, parts);
             }
             addAll(puts, parts);
@@ -263,6 +268,9 @@ final class BackupRestore {
         }
         others++;
         if (options.delete()) {
+            if (Backup.isBeside(backup.prefix(), inBackup) && beside++ == 0) {
+                firstBeside = present.path();
+            }
             Operation delete = Operation.delete(present.path()).expecting(present.path(), present);
             deletes.add(isInTheWay(inBackup) ? delete.inTheWay() : delete);
         } else if (options.dryRun() || others <= MAX_NAMED_OTHERS) {
@@ -289,6 +297,22 @@ final class BackupRestore {
                     ExitCode.NOT_FOUND,
                     "The backup " + backup.directory() + " has no " + (isDirectory ? "file " : "") + path
                             + ". Nothing was done" + (isDirectory ? ": write " + path + "/ for the directory" : ""));
+        }
+    }
+
+    /** Says so if the backup's prefix is the name of a directory, but files beside that directory are deleted too. */
+    private void warnIfAmbiguous(Commit commit) throws CommandFailure, IOException {
+        String prefix = backup.prefix();
+        boolean isNamed = !paths.named().isEmpty() && paths.named().stream().allMatch(path -> path.startsWith(prefix));
+        if (beside == 0 || isNamed || !Files.exists(backup.directory().resolve(prefix))) {
+            return;
+        }
+        streams.err()
+                .println("The backup's prefix '" + prefix + "' includes more than " + prefix + "/, so --delete also deletes "
+                        + Amounts.files(beside) + " beside it, such as " + firstBeside + ": name " + prefix
+                        + "/ to restore that directory alone");
+        if (!options.dryRun()) {
+            commit.consent.ask("Go on?", streams);
         }
     }
 

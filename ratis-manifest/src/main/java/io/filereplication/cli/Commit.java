@@ -10,7 +10,6 @@ import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.node.control.Json;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.Offer;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
@@ -26,13 +25,16 @@ import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Queue;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Makes one change for a command: collects puts, restores and deletes, offers or uploads the files, and prints the result. */
@@ -43,19 +45,20 @@ final class Commit {
             description = "How many voters must hold the files before they are registered; default: a majority.")
     private @Nullable Integer copies;
 
+    @Mixin
+    final Consent consent = new Consent();
+
     private final ChangeProto.Builder change = ChangeProto.newBuilder();
-    private final List<Operation> withSources = new ArrayList<>();
-    private int operations;
+    private final List<Operation> operations = new ArrayList<>();
+    private boolean isLossChecked;
 
     /** Adds a step to the change that {@link #run} makes. */
     void add(Operation operation) throws CommandFailure {
-        if (++operations > Change.MAX_OPERATIONS) {
+        if (operations.size() >= Change.MAX_OPERATIONS) {
             throw tooLarge("more than " + Change.MAX_OPERATIONS + " files");
         }
         change.mergeFrom(operation.request());
-        if (!operation.source().isEmpty()) {
-            withSources.add(operation);
-        }
+        operations.add(operation);
     }
 
     private static CommandFailure tooLarge(String what) {
@@ -85,12 +88,24 @@ final class Commit {
 
     /** Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change begins empty. */
     int run(ControlCommand command) throws CommandFailure, IOException {
-        return run(command, entry -> print(entry, command), finding -> print(finding, command));
+        RequestProto request = takeRequest();
+        Queue<List<Operation>> only = new ArrayDeque<>(List.of(operations));
+        checkLoss(only::poll, command);
+        return run(request, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
-    private int run(ControlCommand command, Results<FileEntry> entries, Results<FindingProto> found)
+    /** Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it precedes all changes. */
+    void checkLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command) throws CommandFailure, IOException {
+        if (!isLossChecked) {
+            isLossChecked = true;
+            boolean unused = hasCopies();
+            consent.requireForLoss(changes, command);
+        }
+    }
+
+    private int run(
+            RequestProto request, ControlCommand command, Results<FileEntry> entries, Results<FindingProto> found)
             throws CommandFailure, IOException {
-        RequestProto request = takeRequest();
         Streams streams = command.streams;
         List<FileEntry> registered = new ArrayList<>();
         List<FindingProto> findings = new ArrayList<>();
@@ -98,8 +113,10 @@ final class Commit {
         try (ControlClient client = command.node.connect();
                 Progress progress = command.output.progress(streams)) {
             client.begin(request);
-            for (Operation operation : withSources) {
-                send(operation, client, streams, progress);
+            for (Operation operation : operations) {
+                if (!operation.source().isEmpty()) {
+                    send(operation, client, streams, progress);
+                }
             }
             done = client.finish(reply -> {
                 switch (reply.getReplyCase()) {
@@ -112,7 +129,7 @@ final class Commit {
                 }
             });
         } finally {
-            withSources.clear();
+            operations.clear();
         }
         for (FileEntry entry : registered) {
             entries.accept(entry);
@@ -137,7 +154,6 @@ final class Commit {
             builder.setChange(change);
         }
         change.clear();
-        operations = 0;
         RequestProto request = builder.build();
         if (request.getSerializedSize() > MessageChannel.MAX_MESSAGE_BYTES) {
             throw tooLarge("more than " + Amounts.size(MessageChannel.MAX_MESSAGE_BYTES) + " of paths and attributes");
@@ -184,6 +200,7 @@ final class Commit {
     /** Like {@link #runAll(Parts, ControlCommand)}, but passes the results on. */
     int runAll(Parts parts, ControlCommand command, Results<FileEntry> entries, Results<FindingProto> findings)
             throws CommandFailure, IOException {
+        checkLoss(parts.changes(), command);
         if (!parts.isOneChange()) {
             command.streams
                     .err()
@@ -197,7 +214,7 @@ final class Commit {
                 add(operation);
             }
             try {
-                int next = run(command, entries, findings);
+                int next = run(takeRequest(), command, entries, findings);
                 code = next == ExitCode.OK.number() ? code : next;
             } catch (CommandFailure e) {
                 throw done == 0 ? e : unfinished(e, done, parts.size());
@@ -255,7 +272,7 @@ final class Commit {
                 .out()
                 .println(
                         command.output.json
-                                ? Json.text(Backup.json(entry))
+                                ? command.result(Backup.json(entry))
                                 : entry.path() + " is registered: " + Amounts.size(entry.sizeBytes()) + ", sha256 "
                                         + entry.sha256().hex());
     }
@@ -269,7 +286,7 @@ final class Commit {
             Map<String, Object> json = new LinkedHashMap<>();
             json.put("path", finding.getPath().toStringUtf8());
             json.put(isRestore ? "restored" : "removed", removed);
-            command.streams.out().println(Json.text(json));
+            command.streams.out().println(command.result(json));
         } else if (removed) {
             if (!command.output.quiet) {
                 command.streams.out().println(path + " is removed");

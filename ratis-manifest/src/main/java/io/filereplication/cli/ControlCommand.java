@@ -23,8 +23,19 @@ abstract class ControlCommand implements Callable<Integer> {
     @Mixin
     final OutputOption output = new OutputOption();
 
+    /** False once it is known that the trash cannot take all that this command deletes and replaces. */
+    boolean isUndoable = true;
+
     ControlCommand(Streams streams) {
         this.streams = streams;
+    }
+
+    /** Formats the result of a change as JSON, and marks it if the command cannot be undone completely. */
+    final String result(Map<String, Object> json) {
+        if (!isUndoable) {
+            json.put("undoable", false);
+        }
+        return Json.text(json);
     }
 
     /**

@@ -140,6 +140,7 @@ abstract class CopyCommand extends ControlCommand {
             if (parts.isOneChange() || parking.size() == 0) {
                 return commit.runAll(parts, this);
             }
+            commit.checkLoss(parts.changes(), this);
             commit.runAll(parking, this, entry -> {}, finding -> {});
         }
         return moveAfterParking(target);

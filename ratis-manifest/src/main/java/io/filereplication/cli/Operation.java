@@ -62,6 +62,8 @@ record Operation(Kind kind, FilePath path, ChangeProto request, String source, l
         PUT,
         /** Registers a regular file that a walk has found. The source is its real path, and must still be that. */
         PUT_FOUND,
+        /** Registers the content that the path has already. */
+        REPAIR,
         DELETE,
         /** A delete that the next put needs, because a file becomes a directory or the reverse. */
         DELETE_IN_THE_WAY
@@ -113,7 +115,8 @@ record Operation(Kind kind, FilePath path, ChangeProto request, String source, l
         PutProto.Builder put =
                 PutProto.newBuilder().setPath(bytes(entry.path())).setEntry(ManifestCodec.message(entry));
         ChangeProto request = ChangeProto.newBuilder().addPuts(put).build();
-        return new Operation(Kind.PUT, entry.path(), request, file.toString(), entry.sizeBytes())
+        Kind kind = replaced != null && replaced.hasContentOf(entry) ? Kind.REPAIR : Kind.PUT;
+        return new Operation(kind, entry.path(), request, file.toString(), entry.sizeBytes())
                 .expecting(entry.path(), replaced);
     }
 
@@ -174,6 +177,16 @@ record Operation(Kind kind, FilePath path, ChangeProto request, String source, l
                 .setVersion(present == null ? "" : present.lsn().toString());
         return new Operation(
                 kind, path, request.toBuilder().addExpected(condition).build(), source, sizeBytes);
+    }
+
+    /** Returns false if {@link #path} is known to have no file, or to keep its content. The source of a move is never lost. */
+    boolean mayLoseFile() {
+        ByteString own = bytes(path);
+        return kind != Kind.REPAIR
+                && request.getPutsList().stream().noneMatch(put -> put.getSamePath().equals(own))
+                && request.getExpectedList().stream()
+                        .noneMatch(expected ->
+                                expected.getPath().equals(own) && expected.getVersion().isEmpty());
     }
 
     /** Keeps this delete before the puts that are added after it, also if there are several changes. */

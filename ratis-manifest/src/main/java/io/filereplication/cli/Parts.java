@@ -85,7 +85,7 @@ final class Parts implements AutoCloseable {
     private static Rank rank(Operation operation) {
         Rank put = rankOfPut(operation.path().value());
         return switch (operation.kind()) {
-            case PUT, PUT_FOUND -> put;
+            case PUT, PUT_FOUND, REPAIR -> put;
             case DELETE_IN_THE_WAY -> Rank.DATA;
             case DELETE ->
                 put == Rank.DATA ? Rank.DELETED_DATA : put == Rank.LOG ? Rank.DELETED_LOG : Rank.DELETED_MARKER;

@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
         name = "restore",
         description = {
             "Registers deleted or replaced files again, each with its last earlier content. Up to 10,000 files are one change.",
-            "Every node keeps such files for a day, unless it needs the room.",
+            "Every node keeps such files in its trash, by default for a day and up to a tenth of its disk.",
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost."
         },
@@ -90,8 +90,7 @@ final class RestoreCommand extends ControlCommand {
 
     @Option(
             names = "--force",
-            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster, "
-                    + "and also shop-archive/ for a backup of the prefix 'shop'.")
+            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster.")
     private boolean force;
 
     @Option(names = "--dry-run", description = "Only names the files that would be restored and deleted.")

@@ -13,13 +13,15 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(
         name = "rm",
         description = {
-            "Deletes files from the cluster in one change. Every node keeps its copies for a day: see 'restore'.",
+            "Deletes files from the cluster in one change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
+            "If they do not all fit there, the command says so, and asks first on a terminal.",
             "A directory or a list of more than 10,000 files needs several changes."
         },
         mixinStandardHelpOptions = true)
@@ -63,6 +65,11 @@ final class RmCommand extends ControlCommand {
             names = {"-f", "--force"},
             description = "Does not fail if a path is not registered.")
     private boolean force;
+
+    private final Commit commit = new Commit();
+
+    @Mixin
+    final Consent consent = commit.consent;
 
     private int code = ExitCode.OK.number();
 
@@ -122,7 +129,7 @@ final class RmCommand extends ControlCommand {
                     parts.size() + " paths do not fit into one change. Nothing was done: give them with --files-from");
         }
         try (Spool<Name> absent = Spool.inOrder(NAMES)) {
-            new Commit().runAll(parts, this, entry -> {}, finding -> {
+            commit.runAll(parts, this, entry -> {}, finding -> {
                 boolean isRemoved = finding.getOutcome().equals("removed");
                 if (isRemoved || output.json) {
                     Commit.print(finding, this);
@@ -183,7 +190,7 @@ final class RmCommand extends ControlCommand {
             }
         }
         // A file that is absent by now was deleted by somebody else, or was named twice.
-        new Commit().runAll(parts, this, entry -> {}, finding -> {
+        commit.runAll(parts, this, entry -> {}, finding -> {
             if (finding.getOutcome().equals("removed")) {
                 Commit.print(finding, this);
             }

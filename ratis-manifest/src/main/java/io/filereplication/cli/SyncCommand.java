@@ -43,9 +43,14 @@ final class SyncCommand extends ControlCommand {
 
     @Option(
             names = {"-f", "--force"},
-            description =
-                    "Lets --delete delete everything if the source has no files, and everything below a directory without files.")
+            description = "Lets --delete delete everything if the source has no files. Includes --delete-emptied.")
     private boolean isForced;
+
+    @Option(
+            names = "--delete-emptied",
+            description = "Lets --delete delete the files below a directory that the source has without files. "
+                    + "By default they stay, because it may be a volume that is not mounted.")
+    private boolean deletesEmptied;
 
     @Mixin
     private final TreeOptions options = new TreeOptions();
@@ -62,6 +67,9 @@ final class SyncCommand extends ControlCommand {
 
     @Override
     public Integer call() throws CommandFailure, IOException, InterruptedException {
+        if (deletesEmptied && !deletes) {
+            throw new CommandFailure(ExitCode.USAGE, "--delete-emptied is for --delete: add that, or leave it out");
+        }
         if (deletes && target.equals("/")) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -84,7 +92,7 @@ final class SyncCommand extends ControlCommand {
                             + " sales/'");
         }
         Comparison.Rules rules =
-                new Comparison.Rules(attributes.checked(), deletes, deletes && isForced, commit.hasCopies(), false);
+                new Comparison.Rules(attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
                 throw new CommandFailure(
@@ -145,7 +153,7 @@ final class SyncCommand extends ControlCommand {
             totals.put("stay", comparison.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
             totals.put("hashed", change.hashedFiles());
             totals.put("dry_run", isDryRun);
-            streams.out().println(Json.text(totals));
+            streams.out().println(result(totals));
             return;
         }
         StringJoiner sentence = new StringJoiner(", ", "", isDryRun ? " (dry run: nothing was done)" : "");

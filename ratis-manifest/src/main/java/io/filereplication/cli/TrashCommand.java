@@ -9,6 +9,7 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.EmptiedTrashProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -16,6 +17,7 @@ import java.util.Locale;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 @Command(
@@ -38,12 +40,15 @@ final class TrashCommand {
                 description = "Only the earlier versions of this file, or of the files below this directory; default: all.")
         private @Nullable String path;
 
+        @Mixin
+        private final Consent consent = new Consent();
+
         Empty(Streams streams) {
             super(streams);
         }
 
         @Override
-        public Integer call() throws CommandFailure {
+        public Integer call() throws CommandFailure, IOException {
             if (path != null && RegisteredFiles.isTop(path)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
@@ -51,6 +56,8 @@ final class TrashCommand {
                                 + " name a path, or use 'trash empty' without one");
             }
             Name name = path == null ? null : Name.of(path);
+            consent.ask(
+                    "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?", streams);
             RequestProto request = RequestProto.newBuilder()
                     .setEmptyTrash(name == null ? "" : name.isDirectory() ? name.prefix() : name.path().value())
                     .build();

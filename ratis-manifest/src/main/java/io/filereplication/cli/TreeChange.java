@@ -248,7 +248,7 @@ final class TreeChange implements AutoCloseable {
             name(Action.PROTECTED, "because such names are excluded or left out");
             name(
                     Action.UNSEEN,
-                    "because the source has a directory without files there (mount the volume, remove that directory, or add --force)");
+                    "because the source has a directory without files there (mount the volume, remove that directory, or add --delete-emptied)");
         }
         if (comparison.count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
             command.streams.err().println("Left out: the modes, owners and times of the files");

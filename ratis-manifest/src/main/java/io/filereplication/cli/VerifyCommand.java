@@ -2,10 +2,13 @@ package io.filereplication.cli;
 
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
+import io.filereplication.status.NodeStatus;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -48,8 +51,8 @@ final class VerifyCommand extends ControlCommand {
     @Option(
             names = "--accept",
             description = "First accepts the manifest, although this node's files belong to another history. "
-                    + "Files that are not in the manifest are then removed, and can be restored for a day. "
-                    + "Refused if there are too many of them to keep them for that time.")
+                    + "Files that are not in the manifest then go to the trash. "
+                    + "Refused if they do not all fit there.")
     private boolean accept;
 
     @Option(names = "--force", description = "With --accept: deletes these files even if they cannot be restored.")
@@ -65,12 +68,30 @@ final class VerifyCommand extends ControlCommand {
                 .setPrefix(prefix)
                 .setBytesPerSecond(rate)
                 .setWaitMillis(wait.toMillis())
-                .setAccept(accept)
+                .setAccept(accept && (prefix.isEmpty() || guardsPrefix()))
                 .setForce(force)
                 .build();
         int code = run(RequestProto.newBuilder().setVerify(verify).build(), this::print, VerifyCommand::sentence);
         streams.requireWritten();
         return code;
+    }
+
+    /**
+     * Returns true if the node itself rejects an acceptance that would delete files outside the prefix. A node of 0.3.0 or older does not,
+     * but it has nothing to accept unless it has a problem.
+     */
+    private boolean guardsPrefix() throws CommandFailure {
+        NodeStatus status;
+        try (ControlClient client = node.connect()) {
+            status = new RegisteredFiles(client, streams).status();
+        }
+        if (status.trash() == null && !status.problems().isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "--accept is for all files, not only for '" + prefix + "', and the node's build cannot tell which it"
+                            + " would delete. Nothing was done: leave out the prefix or --accept");
+        }
+        return status.trash() != null;
     }
 
     private void print(FindingProto finding) {

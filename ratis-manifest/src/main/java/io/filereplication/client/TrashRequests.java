@@ -37,7 +37,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Both ends of the request that empties the trash of every member.
+ * Both ends of the request that empties the trash of every member. Not for programs.
  *
  * <pre>
  *   caller                         member

@@ -73,7 +73,19 @@ class CommitTest {
         }
     }
 
+    /** Answers the request that precedes a change as an older node does. */
+    private static void rejectLoss(ServerSocketChannel server) {
+        try (MessageChannel command = new MessageChannel(server.accept())) {
+            command.greet();
+            assertThat(RequestProto.parseFrom(command.receive()).hasLoss()).isTrue();
+            command.send(ControlSocket.failure(ExitCode.USAGE, "An older node does not know that command", ""));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
     private List<UploadProto> serve(ServerSocketChannel server, boolean seesFiles) {
+        rejectLoss(server);
         List<UploadProto> uploads = new ArrayList<>();
         try (MessageChannel command = new MessageChannel(server.accept())) {
             command.greet();

@@ -9,6 +9,7 @@ import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.io.InputStream;
@@ -50,7 +51,7 @@ class DirectoryCommandsTest {
                 .succeeds();
         String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
         node = RunningNode.start(NodeSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, NodeSettings.OFF)));
+                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, NodeSettings.OFF, FileReplicationConfigKeys.Trash.SIZE_KEY, "1MB")));
         await("the node is ready")
                 .atMost(TIMEOUT)
                 .until(() -> ask("status", "--check").code() == 0);
@@ -103,6 +104,55 @@ class DirectoryCommandsTest {
                     .sorted()
                     .toList();
         }
+    }
+
+    private static Said onTerminal(String reply, String... arguments) {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        all.addAll(List.of("--dir", home.toString()));
+        return Said.run(reply, all, true);
+    }
+
+    @Test
+    void aCommandThatCannotBeUndoneSaysSoAndAsksOnATerminal() throws IOException {
+        String half = "x".repeat(512 << 10);
+        Path source = Files.createDirectory(work.resolve("source"));
+        Files.writeString(source.resolve("1"), half);
+        Files.writeString(source.resolve("2"), half);
+        Files.writeString(source.resolve("3"), "one more block");
+        Path other = Files.createDirectory(work.resolve("other"));
+        Files.writeString(other.resolve("3"), "other");
+        for (String directory : List.of("loss/a/", "loss/b/", "loss/c/", "loss/d/")) {
+            ask("put", "-r", source.toString(), directory, "--cache=off").succeeds();
+        }
+        List<String> before = fields("loss/", "lsn");
+
+        for (String command : List.of(
+                "rm -r loss/a",
+                "rm loss/a/1 loss/a/2 loss/a/3",
+                "change --rm loss/a/1 --rm loss/a/2 --put " + other.resolve("3") + "=loss/a/3",
+                "sync --delete --cache=off " + other + " loss/a/",
+                "mv -r --force loss/b/ loss/a/")) {
+            assertFails(onTerminal("\n", command.split(" ", -1)), ExitCode.REFUSED, "cannot be undone completely");
+        }
+        assertFails(onTerminal("no\n", "trash", "empty"), ExitCode.REFUSED, "for good? [y/N]");
+        assertThat(fields("loss/", "lsn")).isEqualTo(before);
+
+        for (String command : List.of(
+                "mv -r loss/b/ loss/moved/",
+                "sync --cache=off -a tier=cold " + source + " loss/moved/",
+                "rm loss/moved/1 loss/moved/2")) {
+            Said undoable = onTerminal("", (command + " --json").split(" ", -1)).succeeds();
+            assertThat(undoable.err() + undoable.out()).doesNotContain("undo");
+        }
+        onTerminal("y\n", "rm", "-r", "loss/a").succeeds();
+        assertThat(onTerminal("", "rm", "-r", "loss/c", "--yes", "--json").succeeds().out().lines())
+                .hasSize(3)
+                .allMatch(line -> line.endsWith(",\"undoable\":false}"));
+        Said script = ask("sync", "--delete", "--cache=off", other.toString(), "loss/d/", "--json").succeeds();
+        assertThat(script.err()).contains("deletes or replaces 3 files").doesNotContain("[y/N]");
+        assertThat(script.out()).endsWith(",\"undoable\":false}\n");
+        assertThat(paths("loss/")).containsExactly("loss/d/3", "loss/moved/3");
+        ask("trash", "empty", "loss").succeeds();
     }
 
     @Test

@@ -15,13 +15,17 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 record Said(int code, String out, String err) {
     /** Runs a command with {@code input} as its standard input. */
     static Said run(String input, List<String> arguments) {
+        return run(input, arguments, false);
+    }
+
+    static Said run(String input, List<String> arguments, boolean isTerminal) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Streams streams = new Streams(
                 new ByteArrayInputStream(input.getBytes(StandardCharsets.UTF_8)),
                 new PrintStream(out, true, StandardCharsets.UTF_8),
                 new PrintStream(err, true, StandardCharsets.UTF_8),
-                false);
+                isTerminal);
         int code = Main.run(streams, arguments.toArray(String[]::new));
         return new Said(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }

@@ -214,6 +214,8 @@ class SyncCommandTest {
         assertThat(refused.code()).isEqualTo(ExitCode.REFUSED.number());
         assertThat(refused.err()).contains("/d is an empty directory", "--force");
         assertThat(run("", "sync", "", prefix, "--delete").err()).contains("write '.'");
+        assertThat(sync("--delete", "--delete-emptied").code()).isEqualTo(ExitCode.REFUSED.number());
+        assertThat(sync("--delete-emptied").code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(registered()).containsExactly("d/a");
 
         sync("--delete", "--force").succeeds();
@@ -232,10 +234,10 @@ class SyncCommandTest {
         Said said = sync("--delete", "--exclude=*.tmp", "--json");
 
         assertThat(registered()).containsExactly("bound", "empty/1", "marked/1", "new/d/1", "top");
-        assertThat(said.err()).contains("/empty is an empty directory", "4 registered files stay", "--force");
+        assertThat(said.err()).contains("/empty is an empty directory", "4 registered files stay", "--delete-emptied");
         assertThat(totals(said).toString()).contains("\"deleted\":2", "\"stay\":4");
 
-        assertThat(sync("--delete", "--exclude=*.tmp", "--force").succeeds().err())
+        assertThat(sync("--delete", "--exclude=*.tmp", "--delete-emptied").succeeds().err())
                 .doesNotContain("Left out");
         assertThat(registered()).containsExactly("top");
     }

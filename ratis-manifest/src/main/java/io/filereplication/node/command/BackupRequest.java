@@ -73,7 +73,7 @@ final class BackupRequest {
                     backups.resolve(request.getName()),
                     request.getPrefix(),
                     Objects.toString(node.group().manifest().history(), ""));
-            Backup backup = write(writer, backups);
+            Backup backup = write(writer, backups, request.getPrefix());
             return Conversation.done(
                     ExitCode.OK,
                     Map.of(
@@ -96,7 +96,7 @@ final class BackupRequest {
         }
     }
 
-    private static Backup write(BackupWriter writer, Path backups)
+    private static Backup write(BackupWriter writer, Path backups, String prefix)
             throws CommandFailure, InterruptedException, IOException, StorageException {
         try {
             return writer.write();
@@ -107,10 +107,16 @@ final class BackupRequest {
                     ExitCode.FAILED,
                     "No backup was made in " + backups + ": " + Reasons.of(e)
                             + (Files.isWritable(backups)
-                                    ? ". The next backup continues this one. If the disk is full, first free space, for example with 'backup --prune --keep N'"
+                                    ? ". The next backup continues this one. If the disk is full, first free space, for example with: fr backup "
+                                            + quoted(backups.toString()) + " --prune --prefix " + quoted(prefix) + " --keep N"
                                     : ". Make that directory writable for the node, or name another"),
                     e);
         }
+    }
+
+    /** Quotes an argument for a shell. */
+    private static String quoted(String argument) {
+        return "'" + argument.replace("'", "'\\''") + "'";
     }
 
     /** The files of this node. A lost connection cancels the backup. */

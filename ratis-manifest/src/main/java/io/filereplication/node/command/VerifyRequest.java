@@ -76,13 +76,13 @@ final class VerifyRequest {
             throw new CommandFailure(
                     ExitCode.REFUSED,
                     "This would delete " + sentence(surplus)
-                            + ". This node cannot keep that many deleted files, so 'restore' could not bring all of them back."
+                            + ". They do not all fit into the trash, so 'restore' could not bring all of them back."
                             + " Nothing was done: register the files that you need first, where they are or with 'put',"
                             + " or add --force");
         }
         if (surplus.files() > 0) {
             conversation.notice("Deletes " + sentence(surplus)
-                    + ". 'restore' can bring them back for a day, or until the space is needed");
+                    + (surplus.areRestorable() ? ". 'restore' can bring them back while they are in the trash" : ". This cannot be undone completely"));
         }
         Void unused = node.group().acceptManifestAsync().get();
     }
