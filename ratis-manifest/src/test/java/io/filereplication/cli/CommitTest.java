@@ -180,6 +180,7 @@ class CommitTest {
 
     /** Cuts the source when its first bytes arrive. The command cannot have read the whole source then, because the socket is full. */
     private static boolean cutAndRead(ServerSocketChannel server, Path source) {
+        rejectLoss(server);
         try (MessageChannel command = new MessageChannel(server.accept())) {
             command.greet();
             command.receive();

@@ -98,6 +98,9 @@ final class Collector {
     /** Guarded by this. */
     private @Nullable Next next;
 
+    /** Guarded by this. */
+    private boolean isClosed;
+
     /** The next collection. It first ends {@code round}, unless that is over. */
     private record Next(long dueNanos, long round, Cancellable timer) {}
 
@@ -492,6 +495,9 @@ final class Collector {
 
     /** Collects after {@code pause} at the latest, and ends {@code round} before. */
     private synchronized void plan(Duration pause, long round) {
+        if (isClosed) {
+            return;
+        }
         long due = host.scheduler().nanoTime() + pause.toNanos();
         Next before = next;
         long last = before == null ? round : Math.max(round, before.round());
@@ -503,6 +509,15 @@ final class Collector {
             before.timer().cancel();
         }
         next = new Next(due, last, host.scheduler().schedule(pause, this::endRound));
+    }
+
+    /** Cancels the next collection, because the scheduler may serve other groups for longer. */
+    synchronized void close() {
+        isClosed = true;
+        Next planned = takeNext();
+        if (planned != null) {
+            planned.timer().cancel();
+        }
     }
 
     private synchronized @Nullable Next takeNext() {

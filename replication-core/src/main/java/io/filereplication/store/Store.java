@@ -861,6 +861,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public void close() {
+        collector.close();
         switching.lock();
         try {
             journal.settle(parts.now());
