@@ -116,10 +116,9 @@ final class BackupCommand extends ControlCommand {
         }
         if (keep != null && "".equals(givenPrefix)) {
             streams.err()
-                    .println(
-                            "--prefix is empty, perhaps because a variable is: "
-                                    + (prune ? "--prune" : "this is a backup of all files, and --keep")
-                                    + " prunes the backups of all files");
+                    .println("--prefix is empty, perhaps because a variable is: "
+                            + (prune ? "--prune" : "this is a backup of all files, and --keep")
+                            + " prunes the backups of all files");
         }
         Path written = prune ? null : write(backups);
         return keep == null ? ExitCode.OK.number() : stored.prune(keep, givenPrefix, written, dryRun);

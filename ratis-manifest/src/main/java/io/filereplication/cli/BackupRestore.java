@@ -308,7 +308,8 @@ final class BackupRestore {
             return;
         }
         streams.err()
-                .println("The backup's prefix '" + prefix + "' includes more than " + prefix + "/, so --delete also deletes "
+                .println("The backup's prefix '" + prefix + "' includes more than " + prefix
+                        + "/, so --delete also deletes "
                         + Amounts.files(beside) + " beside it, such as " + firstBeside + ": name " + prefix
                         + "/ to restore that directory alone");
         if (!options.dryRun()) {

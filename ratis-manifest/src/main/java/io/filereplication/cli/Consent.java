@@ -76,7 +76,9 @@ final class Consent {
         streams.err().flush();
         // Unbuffered, because the rest of the input may be a file to put.
         StringBuilder reply = new StringBuilder();
-        for (int read = streams.in().read(); read >= 0 && read != '\n'; read = streams.in().read()) {
+        for (int read = streams.in().read();
+                read >= 0 && read != '\n';
+                read = streams.in().read()) {
             reply.append((char) read);
         }
         if (!List.of("y", "yes").contains(reply.toString().strip().toLowerCase(Locale.ROOT))) {

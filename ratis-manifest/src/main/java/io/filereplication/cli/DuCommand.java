@@ -88,8 +88,9 @@ final class DuCommand extends ControlCommand {
         open.forEach(this::print);
         if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
             streams.err()
-                    .println("The trash has another " + Amounts.size(trash.bytes()) + " in " + Amounts.files(trash.files())
-                            + ", the oldest for " + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
+                    .println("The trash has another " + Amounts.size(trash.bytes()) + " in "
+                            + Amounts.files(trash.files()) + ", the oldest for "
+                            + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
         }
         streams.requireWritten();
         return ExitCode.OK.number();

@@ -183,10 +183,11 @@ record Operation(Kind kind, FilePath path, ChangeProto request, String source, l
     boolean mayLoseFile() {
         ByteString own = bytes(path);
         return kind != Kind.REPAIR
-                && request.getPutsList().stream().noneMatch(put -> put.getSamePath().equals(own))
+                && request.getPutsList().stream()
+                        .noneMatch(put -> put.getSamePath().equals(own))
                 && request.getExpectedList().stream()
-                        .noneMatch(expected ->
-                                expected.getPath().equals(own) && expected.getVersion().isEmpty());
+                        .noneMatch(expected -> expected.getPath().equals(own)
+                                && expected.getVersion().isEmpty());
     }
 
     /** Keeps this delete before the puts that are added after it, also if there are several changes. */

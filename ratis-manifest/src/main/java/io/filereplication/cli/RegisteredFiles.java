@@ -87,7 +87,9 @@ final class RegisteredFiles {
     NodeStatus status() throws CommandFailure {
         List<MemberProto> replies = new ArrayList<>();
         client.run(
-                RequestProto.newBuilder().setStatus(MembersProto.getDefaultInstance()).build(),
+                RequestProto.newBuilder()
+                        .setStatus(MembersProto.getDefaultInstance())
+                        .build(),
                 reply -> replies.add(reply.getMember()));
         return StatusMessages.decodeNode(replies.get(0).getStatus());
     }

@@ -91,8 +91,8 @@ final class SyncCommand extends ControlCommand {
                     "'" + Paths.printable(target) + "' is no directory in the cluster: end it with '/', as in 'sync out"
                             + " sales/'");
         }
-        Comparison.Rules rules =
-                new Comparison.Rules(attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
+        Comparison.Rules rules = new Comparison.Rules(
+                attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
                 throw new CommandFailure(

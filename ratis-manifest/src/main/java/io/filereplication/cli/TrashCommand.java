@@ -22,7 +22,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "trash",
-        description = "Empties the trash of deleted and replaced files. 'restore --list' shows them, and 'status' their size.",
+        description =
+                "Empties the trash of deleted and replaced files. 'restore --list' shows them, and 'status' their size.",
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 final class TrashCommand {
@@ -37,7 +38,8 @@ final class TrashCommand {
         @Parameters(
                 arity = "0..1",
                 paramLabel = "PATH",
-                description = "Only the earlier versions of this file, or of the files below this directory; default: all.")
+                description =
+                        "Only the earlier versions of this file, or of the files below this directory; default: all.")
         private @Nullable String path;
 
         @Mixin
@@ -52,14 +54,21 @@ final class TrashCommand {
             if (path != null && RegisteredFiles.isTop(path)) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "'" + path + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
+                        "'" + path
+                                + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
                                 + " name a path, or use 'trash empty' without one");
             }
             Name name = path == null ? null : Name.of(path);
             consent.ask(
-                    "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?", streams);
+                    "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?",
+                    streams);
             RequestProto request = RequestProto.newBuilder()
-                    .setEmptyTrash(name == null ? "" : name.isDirectory() ? name.prefix() : name.path().value())
+                    .setEmptyTrash(
+                            name == null
+                                    ? ""
+                                    : name.isDirectory()
+                                            ? name.prefix()
+                                            : name.path().value())
                     .build();
             List<EmptiedTrashProto> members = new ArrayList<>();
             int code;
@@ -92,7 +101,8 @@ final class TrashCommand {
                     streams.err().println("The registered files of " + name + " stay: 'rm' deletes them");
                 }
                 streams.err()
-                        .println("Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");
+                        .println(
+                                "Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");
             }
             return code;
         }

@@ -88,7 +88,8 @@ final class VerifyCommand extends ControlCommand {
         if (status.trash() == null && !status.problems().isEmpty()) {
             throw new CommandFailure(
                     ExitCode.REFUSED,
-                    "--accept is for all files, not only for '" + prefix + "', and the node's build cannot tell which it"
+                    "--accept is for all files, not only for '" + prefix
+                            + "', and the node's build cannot tell which it"
                             + " would delete. Nothing was done: leave out the prefix or --accept");
         }
         return status.trash() != null;

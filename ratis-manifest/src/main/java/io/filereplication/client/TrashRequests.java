@@ -327,8 +327,8 @@ public final class TrashRequests {
                 return incomplete("it has files of another history, which stay until 'verify --accept'");
             }
             String path = request.getPath();
-            Removals removals =
-                    new Removals(node, path.isEmpty() || path.endsWith("/") ? List.of(path) : List.of(path, path + "/"));
+            Removals removals = new Removals(
+                    node, path.isEmpty() || path.endsWith("/") ? List.of(path) : List.of(path, path + "/"));
             while (!removals.isOver() && isAwaited()) {
                 worker.sleep(POLL);
             }
@@ -346,7 +346,8 @@ public final class TrashRequests {
             if (!isCurrent) {
                 reason = "it lags behind the log, and may have missed deletes";
             } else if (!removals.pending().isEmpty()) {
-                reason = "it has not yet removed or replaced " + removals.pending().get(0).path();
+                reason = "it has not yet removed or replaced "
+                        + removals.pending().get(0).path();
             } else if (emptied.remainingFiles() > 0) {
                 reason = "a log entry or a view may still need files, which go as soon as possible";
             }
@@ -355,7 +356,8 @@ public final class TrashRequests {
                     .setReason(reason)
                     .setFiles(emptied.files())
                     .setBytes(emptied.bytes())
-                    .setRemainingFiles(emptied.remainingFiles() + removals.pending().size())
+                    .setRemainingFiles(
+                            emptied.remainingFiles() + removals.pending().size())
                     .build();
         }
 

@@ -90,13 +90,21 @@ public final class Catalogue {
                     "Size of the disk of the files",
                     "",
                     r -> r.host().diskBytes()),
-            gauge("trash_files", "Deleted and replaced files that this node can restore", "", r -> r.host().trash().files()),
+            gauge(
+                    "trash_files",
+                    "Deleted and replaced files that this node can restore",
+                    "",
+                    r -> r.host().trash().files()),
             gauge(
                     "trash_bytes",
                     "Size of the files in the trash",
                     "Look if the disk is low: 'trash empty' frees this much",
                     r -> r.host().trash().bytes()),
-            gauge("trash_max_bytes", "Limit of the trash's size; 0 if the trash is off", "", r -> r.host().trash().maxBytes()),
+            gauge(
+                    "trash_max_bytes",
+                    "Limit of the trash's size; 0 if the trash is off",
+                    "",
+                    r -> r.host().trash().maxBytes()),
             fraction(
                     "trash_oldest_age_seconds",
                     "Time since the oldest file in the trash was deleted or replaced; 0 if there is none",

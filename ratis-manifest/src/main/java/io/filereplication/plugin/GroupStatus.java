@@ -145,7 +145,8 @@ final class GroupStatus {
     private static Reading.Host hostOf(LocalStatus status) {
         LocalStatus.Space space = status.space();
         String version = LocalStatus.version();
-        return new Reading.Host(version.isEmpty() ? "unknown" : version, space.freeBytes(), space.totalBytes(), status.trash());
+        return new Reading.Host(
+                version.isEmpty() ? "unknown" : version, space.freeBytes(), space.totalBytes(), status.trash());
     }
 
     private static Reading.Readiness readiness(Puller puller) {

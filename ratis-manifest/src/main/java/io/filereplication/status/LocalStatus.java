@@ -179,7 +179,8 @@ public final class LocalStatus {
     public NodeStatus.Trash trash() {
         LocalFiles.TrashStatus trash = files.trash();
         Instant oldest = trash.oldest();
-        long ageMillis = oldest == null ? 0 : Duration.between(oldest, Instant.now()).toMillis();
+        long ageMillis =
+                oldest == null ? 0 : Duration.between(oldest, Instant.now()).toMillis();
         return new NodeStatus.Trash(
                 trash.files(), trash.bytes(), Math.max(0, ageMillis), trash.maxBytes(), trash.earlyFiles());
     }

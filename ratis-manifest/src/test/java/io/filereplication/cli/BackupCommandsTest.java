@@ -307,7 +307,9 @@ class BackupCommandsTest {
         fr("backup", backups, "--prefix", "series/b/", "--keep", 1).succeeds();
         assertThat(b).doesNotExist();
         fr("backup", backups, "--prune", "--prefix", "series/b/", "--keep", 1).succeeds();
-        assertThat(fr("backup", backups, "--prune", "--prefix", "", "--keep", 1).succeeds().err())
+        assertThat(fr("backup", backups, "--prune", "--prefix", "", "--keep", 1)
+                        .succeeds()
+                        .err())
                 .contains("--prefix is empty");
         assertThat(a).exists();
 
@@ -324,12 +326,21 @@ class BackupCommandsTest {
         assertThat(fr("backup", backups, "--prefix", "shop").succeeds().err())
                 .contains("'shop' also takes shop-archive/a");
 
-        String backup = fr("backup", backups, "--list", "--json").json().get(0).get("directory").getAsString();
+        String backup = fr("backup", backups, "--list", "--json")
+                .json()
+                .get(0)
+                .get("directory")
+                .getAsString();
         List.of("shop/new", "shop-archive/new").forEach(path -> put(path, "2"));
         List<String> restore = List.of("restore", "--from", backup, "--delete", "--dir", home.toString());
-        fails(Said.run("n\n", restore, true), ExitCode.REFUSED, "also deletes 1 file beside it, such as shop-archive/new");
+        fails(
+                Said.run("n\n", restore, true),
+                ExitCode.REFUSED,
+                "also deletes 1 file beside it, such as shop-archive/new");
         assertThat(paths("shop")).hasSize(4);
-        assertThat(fr("restore", "--from", backup, "shop-archive/", "--delete", "--dry-run").succeeds().err())
+        assertThat(fr("restore", "--from", backup, "shop-archive/", "--delete", "--dry-run")
+                        .succeeds()
+                        .err())
                 .doesNotContain("beside");
         assertThat(Said.run("", restore).succeeds().err()).contains("such as shop-archive/new");
         assertThat(paths("shop")).containsExactly("shop-archive/a", "shop/a");

@@ -51,7 +51,16 @@ class DirectoryCommandsTest {
                 .succeeds();
         String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
         node = RunningNode.start(NodeSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, NodeSettings.OFF, FileReplicationConfigKeys.Trash.SIZE_KEY, "1MB")));
+                home,
+                Map.of(
+                        NodeKeys.ID,
+                        "n1",
+                        NodeKeys.PEERS,
+                        peer,
+                        NodeKeys.HTTP,
+                        NodeSettings.OFF,
+                        FileReplicationConfigKeys.Trash.SIZE_KEY,
+                        "1MB")));
         await("the node is ready")
                 .atMost(TIMEOUT)
                 .until(() -> ask("status", "--check").code() == 0);
@@ -145,10 +154,14 @@ class DirectoryCommandsTest {
             assertThat(undoable.err() + undoable.out()).doesNotContain("undo");
         }
         onTerminal("y\n", "rm", "-r", "loss/a").succeeds();
-        assertThat(onTerminal("", "rm", "-r", "loss/c", "--yes", "--json").succeeds().out().lines())
+        assertThat(onTerminal("", "rm", "-r", "loss/c", "--yes", "--json")
+                        .succeeds()
+                        .out()
+                        .lines())
                 .hasSize(3)
                 .allMatch(line -> line.endsWith(",\"undoable\":false}"));
-        Said script = ask("sync", "--delete", "--cache=off", other.toString(), "loss/d/", "--json").succeeds();
+        Said script = ask("sync", "--delete", "--cache=off", other.toString(), "loss/d/", "--json")
+                .succeeds();
         assertThat(script.err()).contains("deletes or replaces 3 files").doesNotContain("[y/N]");
         assertThat(script.out()).endsWith(",\"undoable\":false}\n");
         assertThat(paths("loss/")).containsExactly("loss/d/3", "loss/moved/3");
@@ -182,7 +195,8 @@ class DirectoryCommandsTest {
         ask("trash", "empty").succeeds();
         assertThat(ask("restore", "--list").out()).isEmpty();
         assertThat(ask("du").err()).isEmpty();
-        assertThat(ask("status", "--json").out()).contains("\"trash\":{\"files\":0,\"size_bytes\":0,\"oldest_age_ms\":0,");
+        assertThat(ask("status", "--json").out())
+                .contains("\"trash\":{\"files\":0,\"size_bytes\":0,\"oldest_age_ms\":0,");
     }
 
     @Test

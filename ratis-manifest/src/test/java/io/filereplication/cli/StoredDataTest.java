@@ -1,12 +1,12 @@
 package io.filereplication.cli;
 
-import io.filereplication.disk.Names;
-import io.filereplication.Sha256;
-import io.filereplication.FilePath;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.disk.Names;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
@@ -113,7 +113,9 @@ class StoredDataTest {
             assertThat(statistic("n3", "resumed_bytes"))
                     .as("the half received file continues")
                     .isPositive();
-            assertThat(statistic("n1", "pulled")).as("n1 had every file but the restored ones and new/n2").isLessThanOrEqualTo(deleted.size() + 1);
+            assertThat(statistic("n1", "pulled"))
+                    .as("n1 had every file but the restored ones and new/n2")
+                    .isLessThanOrEqualTo(deleted.size() + 1);
 
             for (String node : NODES) {
                 put(node, "written by " + node);
@@ -141,7 +143,8 @@ class StoredDataTest {
     private void theDeletedFilesMoveToTheTrash(List<JsonObject> deleted) {
         put("n2", "ends the round");
         json("n2", "rm", "new/n2");
-        Said.run("", List.of("trash", "empty", "--dir", home.resolve("n2").toString(), "new/n2")).succeeds();
+        Said.run("", List.of("trash", "empty", "--dir", home.resolve("n2").toString(), "new/n2"))
+                .succeeds();
         await("the deleted files have left kept/").atMost(TIMEOUT).until(() -> {
             try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
                 return kept.noneMatch(file -> deleted.stream()

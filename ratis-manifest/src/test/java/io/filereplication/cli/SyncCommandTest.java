@@ -237,7 +237,9 @@ class SyncCommandTest {
         assertThat(said.err()).contains("/empty is an empty directory", "4 registered files stay", "--delete-emptied");
         assertThat(totals(said).toString()).contains("\"deleted\":2", "\"stay\":4");
 
-        assertThat(sync("--delete", "--exclude=*.tmp", "--delete-emptied").succeeds().err())
+        assertThat(sync("--delete", "--exclude=*.tmp", "--delete-emptied")
+                        .succeeds()
+                        .err())
                 .doesNotContain("Left out");
         assertThat(registered()).containsExactly("top");
     }

@@ -514,8 +514,10 @@ abstract class FileReplicationContract {
             assertThatThrownBy(() -> files().emptyTrash(all)).isInstanceOf(InvalidFilePathException.class);
         }
 
-        assertThat(files().emptyTrash("empty/shop")).isNotEmpty().allSatisfy(member -> assertThat(member)
-                .isEqualTo(new EmptiedTrash(member.member(), EmptiedTrash.Outcome.EMPTIED, "", 2, 6, 0)));
+        assertThat(files().emptyTrash("empty/shop"))
+                .isNotEmpty()
+                .allSatisfy(member -> assertThat(member)
+                        .isEqualTo(new EmptiedTrash(member.member(), EmptiedTrash.Outcome.EMPTIED, "", 2, 6, 0)));
 
         assertThat(files().versions("empty/"))
                 .extracting(file -> file.entry().path().value())

@@ -54,8 +54,8 @@ final class TrashRequestsTest {
     }
 
     private void delete() {
-        Change change =
-                new Change(node.log.leader.round(), List.of(new Change.Delete(LEAKED, null)), List.of(), ByteString.EMPTY);
+        Change change = new Change(
+                node.log.leader.round(), List.of(new Change.Delete(LEAKED, null)), List.of(), ByteString.EMPTY);
         node.log.write(NodeId.of("n2"), change);
         node.time.pass(Duration.ofSeconds(1));
     }
@@ -87,8 +87,8 @@ final class TrashRequestsTest {
     private EmptiedProto complete(EmptyTrashProto request, Runnable meanwhile) {
         long[] token = {send(request, SECRET).getToken()};
         long due = node.time.nanoTime() + Duration.ofSeconds(2).toNanos();
-        Runnable repeat = () ->
-                token[0] = send(request.toBuilder().setToken(token[0]).build(), SECRET).getToken();
+        Runnable repeat = () -> token[0] =
+                send(request.toBuilder().setToken(token[0]).build(), SECRET).getToken();
         node.time.whileAsleep = pause -> {
             repeat.run();
             if (node.time.nanoTime() - due >= 0) {

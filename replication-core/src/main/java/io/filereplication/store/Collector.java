@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import java.util.concurrent.CompletableFuture;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -24,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -147,7 +147,9 @@ final class Collector {
                 .toList();
         if (!files.isEmpty() && isAllowed()) {
             long bytes = waitingBytes.addAndGet(countedBytes(files.stream().filter(Removed::isLost)));
-            plan(pause(bytes, files.stream().allMatch(trash::takes)), host.manifest().round());
+            plan(
+                    pause(bytes, files.stream().allMatch(trash::takes)),
+                    host.manifest().round());
         }
     }
 
@@ -312,7 +314,9 @@ final class Collector {
                 && ContentIndex.covers(file.sizeBytes())
                 && journal.withInode(removed.entry().sha256(), file.inode()).stream()
                         .anyMatch(other -> other.stamp().inode() == file.inode()
-                                && other.entry().createdAt().equals(removed.entry().createdAt()));
+                                && other.entry()
+                                        .createdAt()
+                                        .equals(removed.entry().createdAt()));
         if (removed != null && isMoved) {
             journal.removed().replace(file.name(), removed, removed.discarded());
             return removed.discarded();
@@ -446,7 +450,8 @@ final class Collector {
     /** See {@link LocalFiles#emptyTrash}. */
     Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
         String directory = path.isEmpty() || path.endsWith("/") ? path : path + "/";
-        Predicate<FilePath> isMeant = each -> each.startsWith(directory) || each.value().equals(path);
+        Predicate<FilePath> isMeant =
+                each -> each.startsWith(directory) || each.value().equals(path);
         Predicate<Kept> mayBeMeant = file -> {
             FilePath known = file.path();
             return known == null || isMeant.test(known);
@@ -469,11 +474,11 @@ final class Collector {
         } finally {
             collecting.unlock();
         }
-        Predicate<Removed> remains = file -> file.discarded().equals(journal.removed().get(file.name()))
-                && kept.get(file.name()) != null;
+        Predicate<Removed> remains =
+                file -> file.discarded().equals(journal.removed().get(file.name())) && kept.get(file.name()) != null;
         // The files of a put that is under way are none of the trash's.
-        Predicate<Kept> isLeft = file ->
-                !file.isExpected() && kept.isUnused(file, Long.MAX_VALUE) && !isNeeded(file, name -> false);
+        Predicate<Kept> isLeft =
+                file -> !file.isExpected() && kept.isUnused(file, Long.MAX_VALUE) && !isNeeded(file, name -> false);
         LongSupplier remaining = () -> waiting.stream().filter(remains).count()
                 + unlisted.stream().filter(isLeft).count();
         Deadline deadline = new Deadline(host.scheduler(), timeout);
@@ -485,11 +490,16 @@ final class Collector {
             host.scheduler().sleep(POLL);
         }
         disk.sync(Names.KEPT);
-        List<Removed> gone =
-                waiting.stream().filter(Removed::isLost).filter(remains.negate()).toList();
+        List<Removed> gone = waiting.stream()
+                .filter(Removed::isLost)
+                .filter(remains.negate())
+                .toList();
         return new Emptied(
                 emptied.files() + gone.size(),
-                emptied.bytes() + gone.stream().mapToLong(file -> file.entry().sizeBytes()).sum(),
+                emptied.bytes()
+                        + gone.stream()
+                                .mapToLong(file -> file.entry().sizeBytes())
+                                .sum(),
                 emptied.remainingFiles() + remaining.getAsLong());
     }
 

@@ -673,7 +673,8 @@ final class Journal implements AutoCloseable {
         List<FileEntry> arrived = new ArrayList<>();
         for (PublishedFile file : record.given()) {
             PublishedFile before = set(file.path(), file);
-            if (record.part() == Part.CHANGE && (before == null || !before.entry().hasContentOf(file.entry()))) {
+            if (record.part() == Part.CHANGE
+                    && (before == null || !before.entry().hasContentOf(file.entry()))) {
                 arrived.add(file.entry());
                 if (before != null) {
                     old.add(before.entry());
@@ -685,7 +686,8 @@ final class Journal implements AutoCloseable {
             record.given().forEach(file -> removed.remove(Names.of(file.entry())));
         }
         for (DeletedFile file : record.deleted()) {
-            removed.compute(Names.of(file.entry()), (name, known) -> new Removed(file, known == null || known.isLost()));
+            removed.compute(
+                    Names.of(file.entry()), (name, known) -> new Removed(file, known == null || known.isLost()));
         }
         takenPaths += record.taken().size();
         notes.putAll(record.notes());

@@ -667,7 +667,8 @@ final class KeptFiles {
      * @param trash if not null, the file is renamed to this place
      * @return true if the file has left {@code kept/}
      */
-    boolean removeIfUnused(Kept file, long before, BooleanSupplier may, @Nullable String trash) throws StorageException {
+    boolean removeIfUnused(Kept file, long before, BooleanSupplier may, @Nullable String trash)
+            throws StorageException {
         Lock lock = lock(file.name);
         try {
             if (!isFree(file, before) || !may.getAsBoolean()) {

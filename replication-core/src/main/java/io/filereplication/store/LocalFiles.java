@@ -1,8 +1,5 @@
 package io.filereplication.store;
 
-import java.util.stream.Stream;
-import java.time.Instant;
-import java.time.Duration;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -11,6 +8,8 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -19,6 +18,7 @@ import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**

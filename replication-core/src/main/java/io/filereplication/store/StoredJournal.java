@@ -1,8 +1,5 @@
 package io.filereplication.store;
 
-import org.slf4j.LoggerFactory;
-import org.slf4j.Logger;
-import java.util.ArrayList;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -12,8 +9,11 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The content of a stopped node's journal.

@@ -1,38 +1,38 @@
 package io.filereplication.store;
 
-import io.filereplication.store.LocalFiles.TrashStatus;
-import io.filereplication.store.LocalFiles.Emptied;
-import io.filereplication.disk.DigestStore;
-import java.time.Duration;
-import java.util.concurrent.locks.Lock;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.TreeMap;
-import java.util.Queue;
-import java.util.Optional;
-import java.util.LongSummaryStatistics;
-import java.util.HashSet;
-import java.util.Collection;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
+import io.filereplication.store.LocalFiles.Emptied;
+import io.filereplication.store.LocalFiles.TrashStatus;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
@@ -189,7 +189,9 @@ final class Trash {
                 waiting.size() + all.stream().mapToLong(batch -> batch.files).sum(),
                 waiting.stream().mapToLong(file -> file.entry().sizeBytes()).sum()
                         + all.stream().mapToLong(batch -> batch.bytes).sum(),
-                Stream.concat(waiting.stream().map(DeletedFile::at), all.stream().map(batch -> batch.oldest))
+                Stream.concat(
+                                waiting.stream().map(DeletedFile::at),
+                                all.stream().map(batch -> batch.oldest))
                         .min(Instant::compareTo)
                         .orElse(null),
                 limits.time(),
@@ -204,7 +206,9 @@ final class Trash {
 
     /** Returns true if the file belongs here. One that is larger than the whole trash would only push out all others. */
     boolean takes(Removed file) {
-        return file.isLost() && !isExpired(file.file().at()) && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
+        return file.isLost()
+                && !isExpired(file.file().at())
+                && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
     }
 
     private boolean isExpired(Instant lostAt) {
@@ -416,8 +420,9 @@ final class Trash {
             if (prefix.isEmpty()) {
                 wipe();
             } else if (!isComplete || TrashBatch.numbers(disk).size() > batches.size()) {
-                throw new StorageException("A part of " + Names.TRASH + " cannot be read or deleted, and may still have "
-                        + prefix + ": see the node's log, or empty the whole trash");
+                throw new StorageException(
+                        "A part of " + Names.TRASH + " cannot be read or deleted, and may still have " + prefix
+                                + ": see the node's log, or empty the whole trash");
             }
             return new Emptied(sizes.getCount(), sizes.getSum(), 0);
         } finally {

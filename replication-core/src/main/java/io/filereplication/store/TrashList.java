@@ -34,7 +34,12 @@ final class TrashList {
     /** Writes a list of {@code files}, which are in path order, and makes its bytes durable. */
     static void write(Disk disk, String name, List<DeletedFile> files) throws StorageException {
         try (Disk.Writer out = disk.write(name)) {
-            out.write(ByteBuffer.allocate(HEADER_BYTES).putLong(MAGIC).putInt(VERSION).flip(), 0);
+            out.write(
+                    ByteBuffer.allocate(HEADER_BYTES)
+                            .putLong(MAGIC)
+                            .putInt(VERSION)
+                            .flip(),
+                    0);
             for (int from = 0; from < files.size(); from += FILES_PER_RECORD) {
                 List<DeletedFile> some = files.subList(from, Math.min(files.size(), from + FILES_PER_RECORD));
                 JournalRecord record =

@@ -231,6 +231,7 @@ class GoodBytesTest {
         damage(PATH, SMALL, true);
         LocalFiles files = node.files.files();
 
-        assertThatThrownBy(() -> files.keepDeleted(files.deleted("").toList().get(0))).hasMessageContaining("no longer kept");
+        assertThatThrownBy(() -> files.keepDeleted(files.deleted("").toList().get(0)))
+                .hasMessageContaining("no longer kept");
     }
 }

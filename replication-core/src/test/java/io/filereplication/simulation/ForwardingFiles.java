@@ -1,7 +1,5 @@
 package io.filereplication.simulation;
 
-import java.time.Duration;
-import java.util.stream.Stream;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -14,11 +12,13 @@ import io.filereplication.store.PendingFile;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PutFile;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Local files that do what others do: the ground of those that do one thing otherwise. */

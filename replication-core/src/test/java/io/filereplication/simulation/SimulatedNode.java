@@ -1,6 +1,5 @@
 package io.filereplication.simulation;
 
-import java.util.stream.Stream;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
@@ -19,6 +18,7 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A machine of the cluster: its disk, its Raft log and snapshot, and at most one life of the process on it. */

@@ -1,12 +1,12 @@
 package io.filereplication.store;
 
-import io.filereplication.DeletedFile;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;

@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import java.util.HexFormat;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -17,14 +16,15 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Emptied;
+import io.filereplication.store.LocalFiles.Opening;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.OptionalLong;
 import org.junit.jupiter.api.BeforeEach;
@@ -142,8 +142,8 @@ final class TrashTest {
         settle();
         assertThat(HexFormat.of().formatHex(disk.bytes(Names.TRASH + "/1/list")))
                 .isEqualTo("4652545241534831000000010000006c84017c8400000000000000000000000000000000000000000000000000"
- + "00000001000161ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb000000000000"
- + "0001000000000000000100000000000001a202b2c8e8056f7468657200000001a202b2c8e800");
+                        + "00000001000161ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb000000000000"
+                        + "0001000000000000000100000000000001a202b2c8e8056f7468657200000001a202b2c8e800");
     }
 
     @Test
@@ -519,7 +519,8 @@ final class TrashTest {
     void aFileThatTheDiskRefusesToMoveStaysRestorable() throws Exception {
         FileEntry stuck = lose("a", SMALL);
         lose("b", SMALL);
-        disk.failWhen(StorageException.Kind.FAILED, step -> step.startsWith("rename") && step.contains(Names.of(stuck)));
+        disk.failWhen(
+                StorageException.Kind.FAILED, step -> step.startsWith("rename") && step.contains(Names.of(stuck)));
         settle();
         assertThat(listed()).containsExactly("a", "b");
         assertThat(store.trash().files()).isEqualTo(2);
@@ -581,7 +582,10 @@ final class TrashTest {
         for (int size : new int[] {100, MIB + 1}) {
             byte[] content = bytes(size, name.hashCode());
             // The next member of the chain requests the file before it is here.
-            assertThat(store.open(FilePath.of(name + size), StoreFixture.digests(content).whole(), size))
+            assertThat(store.open(
+                            FilePath.of(name + size),
+                            StoreFixture.digests(content).whole(),
+                            size))
                     .isInstanceOf(Opening.NotHere.class);
             put(name + size, content);
         }

@@ -108,7 +108,8 @@ final class BackupRequest {
                     "No backup was made in " + backups + ": " + Reasons.of(e)
                             + (Files.isWritable(backups)
                                     ? ". The next backup continues this one. If the disk is full, first free space, for example with: fr backup "
-                                            + quoted(backups.toString()) + " --prune --prefix " + quoted(prefix) + " --keep N"
+                                            + quoted(backups.toString()) + " --prune --prefix " + quoted(prefix)
+                                            + " --keep N"
                                     : ". Make that directory writable for the node, or name another"),
                     e);
         }

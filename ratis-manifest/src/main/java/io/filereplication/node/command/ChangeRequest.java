@@ -1,7 +1,5 @@
 package io.filereplication.node.command;
 
-import java.time.Instant;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -12,6 +10,7 @@ import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.SourceFile;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.command.Conversation.DisconnectedException;
@@ -38,6 +37,7 @@ import java.nio.channels.SeekableByteChannel;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;

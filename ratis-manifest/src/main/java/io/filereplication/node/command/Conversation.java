@@ -1,7 +1,5 @@
 package io.filereplication.node.command;
 
-import java.util.Iterator;
-import java.util.stream.Stream;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -26,9 +24,11 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.nio.channels.SocketChannel;
 import java.time.Duration;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.jspecify.annotations.Nullable;

@@ -1,11 +1,11 @@
 package io.filereplication.node.command;
 
 import io.filereplication.EmptiedTrash;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.TrashRequests;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
@@ -131,7 +131,9 @@ public final class Requests {
     }
 
     private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
-        conversation.deleted(((LocalFileReplication) node.files()).streamDeleted(prefix), node.group().manifest()::get);
+        conversation.deleted(
+                ((LocalFileReplication) node.files()).streamDeleted(prefix),
+                node.group().manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 

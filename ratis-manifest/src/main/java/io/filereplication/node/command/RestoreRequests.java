@@ -58,7 +58,9 @@ final class RestoreRequests {
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
-        conversation.deleted(((LocalFileReplication) node.files()).streamVersions(prefix), node.group().manifest()::get);
+        conversation.deleted(
+                ((LocalFileReplication) node.files()).streamVersions(prefix),
+                node.group().manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 

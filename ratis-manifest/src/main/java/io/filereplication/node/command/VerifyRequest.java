@@ -82,7 +82,9 @@ final class VerifyRequest {
         }
         if (surplus.files() > 0) {
             conversation.notice("Deletes " + sentence(surplus)
-                    + (surplus.areRestorable() ? ". 'restore' can bring them back while they are in the trash" : ". This cannot be undone completely"));
+                    + (surplus.areRestorable()
+                            ? ". 'restore' can bring them back while they are in the trash"
+                            : ". This cannot be undone completely"));
         }
         Void unused = node.group().acceptManifestAsync().get();
     }

@@ -235,7 +235,9 @@ record StatusPage(
     }
 
     private Html row(NodeId id, State state, String... cells) {
-        String[] labels = {"Role", "Last contact", "Log", "Files", "Missing", "Trash (oldest)", "Free space", "Version", "Up"};
+        String[] labels = {
+            "Role", "Last contact", "Log", "Files", "Missing", "Trash (oldest)", "Free space", "Version", "Up"
+        };
         List<Html> rest = new ArrayList<>();
         for (int i = 0; i < labels.length; i++) {
             Html none = new Html(cells[i].equals(UNKNOWN) ? " class=\"none\"" : "");
