@@ -161,7 +161,8 @@ public interface FileChange extends AutoCloseable {
     FileChange delete(FilePath path);
 
     /**
-     * Makes the change conflict unless {@code path} still has the given entry. The change must also put or delete {@code path}.
+     * Makes the change conflict unless {@code path} still has the given entry. The change must also put or delete {@code path}. Without
+     * this call, a put replaces any version, so that simple callers need no retry loop.
      *
      * @param present the expected entry; null if the path must be unregistered
      */

@@ -412,7 +412,10 @@ final class LocalFileChange implements FileChange {
                 node.scheduler()::executeSoon);
     }
 
-    /** A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its origin. */
+    /**
+     * A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its origin. Deciding by
+     * the filter alone would fail puts that are safe.
+     */
     private boolean willKeep(Change.Put put, @Nullable FileEntry present) {
         return present == null
                 || !present.hasContent(put.sha256(), put.sizeBytes())

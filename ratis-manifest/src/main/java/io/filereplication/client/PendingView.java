@@ -19,6 +19,8 @@ import org.jspecify.annotations.Nullable;
  * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is closed. The order in
  * which this node publishes files therefore does not matter.
  *
+ * <p>Linking the published files would not give one index, because changes without a common path overtake each other.
+ *
  * <p>Used by one thread. No method waits for a peer: the caller polls.
  */
 public final class PendingView implements AutoCloseable {

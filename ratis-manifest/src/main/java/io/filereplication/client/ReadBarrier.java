@@ -29,6 +29,8 @@ import org.jspecify.annotations.Nullable;
  * first goes to the members that decided the last one, so a member that is down gets no flood of requests. If a poll fails, or this node
  * does not reach the index in time, the callers wait for a log entry instead, with that entry's timeout and errors.
  *
+ * <p>Ratis's read index is not used, because a deposed leader of Ratis 3.3.0 can serve it. A leader lease would need a clock.
+ *
  * <p>Thread-safe. Never blocks, and adds no work to the apply thread. No lock is held while a request is sent or a future completes.
  */
 public final class ReadBarrier implements AutoCloseable {

@@ -86,7 +86,8 @@ public final class S3Files {
     }
 
     /**
-     * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the old content.
+     * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the old content. The time
+     * is an attribute, because a second time in each entry would need a new log format.
      *
      * @param present the entry with other content that {@code put} replaces
      * @param arrival the time of a move or a restore. Such a file is older than files that its path may have had before

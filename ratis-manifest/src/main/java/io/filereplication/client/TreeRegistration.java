@@ -22,6 +22,9 @@ import java.util.concurrent.CompletableFuture;
 /**
  * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file succeeds or
  * fails independently. Thread-safe.
+ *
+ * <p>Each file is a change of its own. In one large change, a bad file would fail the others, all nodes would wait for the last file, and
+ * programs would get all files in one event.
  */
 final class TreeRegistration implements LocalFiles.Found {
     /** Maximum number of files in a batch. */

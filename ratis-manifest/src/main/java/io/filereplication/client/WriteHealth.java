@@ -12,6 +12,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Reports that this node's writes fail, from what its writers experience. A linearizable read that fails falls back to a log entry, so it
  * counts too. Mistakes of a caller, such as conflicts, do not count. Thread-safe. Never blocks.
+ *
+ * <p>There is no periodic test write, which would grow the log of every idle group.
  */
 public final class WriteHealth {
     /** Shorter outages are elections and restarts. */

@@ -40,8 +40,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
- * <p>One log entry is in flight at a time. Changes that are submitted meanwhile share the next entry. The writer sends the same bytes again
- * until this node's own manifest shows the result. A caller that has a response therefore reads its own write on this node.
+ * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted meanwhile share the
+ * next entry. There is no linger timer, which would delay an idle node. The writer sends the same bytes again until this node's own
+ * manifest shows the result. A caller that has a response therefore reads its own write on this node.
  *
  * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers. {@link #submit}
  * blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class the queue.

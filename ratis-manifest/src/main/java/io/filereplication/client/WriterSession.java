@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and repeats the same bytes
  * until the manifest shows the entry's sequence number. If another process owns the session, this process was replaced and writes nothing
- * more.
+ * more. Replacing the session disables the old process's entries at once. Waiting for them to expire would need a clock, and a bound that
+ * Ratis does not give.
  */
 final class WriterSession {
     /** The change of the session since the last {@link #reload}. */

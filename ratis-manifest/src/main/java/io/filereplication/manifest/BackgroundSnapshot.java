@@ -35,7 +35,10 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** The thread ends after this time without work, so an idle group has none. */
     private static final long IDLE_SECONDS = 1;
 
-    /** Pause after the first failure. Each further one doubles it. */
+    /**
+     * Pause after the first failure. Each further one doubles it. Without a pause, each log entry would start a snapshot that fills the
+     * disk of the Raft log.
+     */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
 
     private static final Backoff BACKOFF = new Backoff(FIRST_PAUSE, FIRST_PAUSE.multipliedBy(64));

@@ -361,7 +361,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
      * Returns the index up to which Ratis purges the log, or -1.
      *
      * <p>If the auto-trigger threshold caused the call, this is the index of the older of the two newest snapshots. If the newest one is
-     * damaged, the log still has all entries after the older one. Ratis calls again after the next entries until there is such an index.
+     * damaged, the log still has all entries after the older one. Keeping a fixed number of entries would not ensure that, because Ratis
+     * counts them from the end of the log. Ratis calls again after the next entries until there is such an index.
      *
      * <p>If an operator requested the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator and does not call
      * again; see {@link #requested}.
@@ -387,8 +388,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry, waits at most {@link
-     * #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot.
+     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry, waits at most
+     * {@link #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot. Throws if there is none, because
+     * Ratis would report -1 to the operator as a success.
      */
     private long requested(TermIndex applied) throws IOException {
         snapshots.begin(manifest, applied.getTerm());

@@ -36,6 +36,9 @@ import org.slf4j.LoggerFactory;
  *   <li>any other file among the snapshots, unless a snapshot or a complete log of a manifest is there too
  *   <li>the record of a state machine's own snapshot directory
  * </ul>
+ *
+ * <p>A marker file would be less reliable: the directories of earlier releases lack it, and it would stay when another state machine uses
+ * the directory later.
  */
 public final class RaftDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(RaftDirectory.class);

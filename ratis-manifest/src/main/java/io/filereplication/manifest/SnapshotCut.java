@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Every write after the cut gives an entry a later {@code lsn}, so the reader recognizes unchanged entries. Before the apply thread
  * changes a path, it saves the old entry in {@link #preImages}. If the reader finds a changed or missing entry, it uses the saved one.
+ *
+ * <p>A copy of the map would double the memory, and a persistent map would slow every write. Writing the snapshot on the apply thread would
+ * stall that thread for about a second per million entries.
  */
 final class SnapshotCut {
     private final ConcurrentNavigableMap<FilePath, FileEntry> entries;

@@ -7,7 +7,11 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.concurrent.atomic.LongAdder;
 
-/** A histogram of durations. Thread-safe. Adding a duration takes no lock and allocates no memory. */
+/**
+ * A histogram of durations. Thread-safe. Adding a duration takes no lock and allocates no memory.
+ *
+ * <p>Unlike a sampled reservoir, fixed buckets never forget slow calls, and add up over nodes.
+ */
 public final class DurationHistogram {
     private static final double NANOS_PER_SECOND = 1e9;
     private static final long[] BOUNDS_NANOS = DurationCounts.BOUNDS_SECONDS.stream()

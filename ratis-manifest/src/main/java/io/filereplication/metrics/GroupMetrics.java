@@ -25,6 +25,9 @@ import org.jspecify.annotations.Nullable;
  * {@code _count}, {@code _mean}, {@code _p50}, {@code _p95} and {@code _p99}. All of these except {@code _count} cover
  * the last minute.
  *
+ * <p>Ratis's counters and timers are not used: the core would need Ratis, and a {@code Timekeeper} cannot measure a pull that waits, fails
+ * twice, and ends on another thread.
+ *
  * <p>Thread-safe. Reading a metric holds a lock only for a map look-up, and never blocks on I/O.
  */
 public final class GroupMetrics implements AutoCloseable {

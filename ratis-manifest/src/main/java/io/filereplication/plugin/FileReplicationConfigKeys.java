@@ -26,6 +26,8 @@ import org.apache.ratis.util.TimeDuration;
  *   <li>Each bandwidth lets a chunk of 1 MiB through within 60 s. A fetch fails after this time without progress.
  *   <li>{@code raft.server.log.appender.buffer.byte-limit} is at least 64 KiB, so that a log entry of the manifest fits.
  * </ul>
+ *
+ * <p>Each setting is a decision that an operator can make. Timeouts, queue sizes and retries are fixed, and only tests change them.
  */
 public interface FileReplicationConfigKeys {
     String PREFIX = "file.replication";

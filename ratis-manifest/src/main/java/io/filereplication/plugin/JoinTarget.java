@@ -12,7 +12,11 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.apache.ratis.protocol.RaftPeer;
 
-/** A group, as the {@link JoinHandler} uses it to authenticate and add a node. */
+/**
+ * A group, as the {@link JoinHandler} uses it to authenticate and add a node.
+ *
+ * <p>The node proves the secret in the handshake for files. A proof in the join request would be a second way to authenticate.
+ */
 record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
         implements JoinHandler.Group {
     @Override

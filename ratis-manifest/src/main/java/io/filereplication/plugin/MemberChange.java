@@ -39,6 +39,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, start again.
  * </ol>
  *
+ * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch everything first.
+ *
  * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
  * io.filereplication.ManifestListener} must not call them. Not thread-safe: each thread begins its own change.
  *

@@ -395,8 +395,10 @@ final class NodeChecks {
     }
 
     /**
-     * Makes Ratis throw an exception where it would end the JVM. The only such place is a gRPC port that cannot be opened. This
-     * applies to all Ratis servers of the JVM, because Ratis has one switch for them.
+     * Makes Ratis throw an exception where it would end the JVM. The only such place is a gRPC port that cannot be opened. This applies to
+     * all Ratis servers of the JVM, because Ratis has one switch for them. {@link #portsAreFree} is not enough, because another process can
+     * take the port after the check. The plugin does not call this for an application's own server, because the application may rely on the
+     * exit.
      */
     static synchronized void keepJvmAlive() {
         // The first use of ExitUtils replaces the handler of uncaught exceptions by one that ends the JVM.

@@ -5,6 +5,9 @@
  * keys of all present secrets. {@code Connections} closes the connections of a withdrawn secret. {@code Engines} makes a server require a
  * client's key and resume no session. {@link io.filereplication.tls.TlsProbe} finds out why a member cannot be reached.
  *
+ * <p>A port never accepts both TLS and plain connections, so writes stop briefly when a cluster enables TLS. Ratis has one setting for all
+ * peers of a server, and an attacker could force a client to fall back.
+ *
  * <p>Invariant: a connection carries data only while this node has the secret that the peer proved in the handshake of that connection.
  */
 @NullMarked

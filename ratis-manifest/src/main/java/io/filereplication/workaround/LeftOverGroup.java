@@ -23,6 +23,8 @@ import org.slf4j.LoggerFactory;
  * Stands in for a group that the server finds on its disk while it starts, but that has no state machine. Usually the server removed
  * the group earlier and left its directory. Ratis starts every such group, and does not start at all if one of them has no
  * state machine. So this object removes the group from the server again as soon as the server runs. The directory stays.
+ *
+ * <p>The group must not run, because this voter would elect leaders but hold no files.
  */
 public final class LeftOverGroup {
     private static final Logger LOG = LoggerFactory.getLogger(LeftOverGroup.class);

@@ -15,6 +15,9 @@ import org.jspecify.annotations.Nullable;
  * The verified beginning of a partial file, which other members may fetch while the rest arrives. The bytes are not durable, and only the
  * last chunk is compared with the manifest, so an arrival is never shown to a reader and never counts as a copy.
  *
+ * <p>Serving threads poll the partial file, so the receiving worker never waits for them. If chunks were handed over in memory, a slow
+ * reader would hold them.
+ *
  * <p>Thread-safe. The receiving worker writes, and serving threads read.
  */
 public final class Arrival {

@@ -18,7 +18,7 @@ public final class Names {
     public static final String DIGESTS = OWN + "/digests";
     /** Prefix of the registered files that stand for the buckets and folders of S3. No user has put them, so the trash does not take them. */
     public static final String S3_MARKERS = ".s3-markers/";
-    /** Prefix of a kept file that another program wrote. */
+    /** Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never deleted. */
     public static final String FOREIGN = "foreign-";
 
     private static final int PATH_DIGITS = 16;
@@ -41,7 +41,7 @@ public final class Names {
 
     /**
      * The name of a content of {@code path} in {@code kept/} and {@code partial/}. Includes a hash of the path, so that two
-     * paths never share a file, even with equal contents.
+     * paths never share a file, even with equal contents. Otherwise the first path would take the file, and the second would get none.
      */
     public static String of(FilePath path, Sha256 sha256) {
         int slot = Math.floorMod(path.hashCode() ^ sha256.hashCode(), RECENT.length);

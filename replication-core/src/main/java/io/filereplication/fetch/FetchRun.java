@@ -17,9 +17,10 @@ import org.jspecify.annotations.Nullable;
  * One call of {@link Fetcher#fetch}. Requests one range after another and handles the responses in order, on the
  * calling worker.
  *
- * <p>At most two requests are in flight. A fetch therefore buffers at most twice {@link RangePlan#MAX_REQUEST_BYTES}, even if this node reads
- * slowly. The second request is sent when the response to the first has begun. On a slow link it is sent before the last chunk, because
- * the two responses would share the link, and the file would grow in bursts that delay each later member of its chain.
+ * <p>At most two requests are in flight, because Ratis's read-only stream has no flow control. A fetch therefore buffers at most twice
+ * {@link RangePlan#MAX_REQUEST_BYTES}, even if this node reads slowly. The second request is sent when the response to the first has begun.
+ * On a slow link it is sent before the last chunk, because the two responses would share the link, and the file would grow in bursts that
+ * delay each later member of its chain.
  */
 final class FetchRun implements AutoCloseable {
     /** Maximum number of consecutive retries of a request because the peer is busy. */

@@ -5,6 +5,8 @@ import io.filereplication.wire.Protocol;
 /**
  * One of the two connections to a peer. Handshakes, control requests and small files have their own connection, so that
  * they are never blocked behind large files.
+ *
+ * <p>Priorities within one connection would not help, because the kernel's buffers ignore them.
  */
 public enum Lane {
     /**

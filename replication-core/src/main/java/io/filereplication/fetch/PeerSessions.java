@@ -189,7 +189,8 @@ final class PeerSessions {
     /**
      * Marks a session for renewal after a request in it has timed out, unless a newer session has replaced it. A peer
      * that has lost a session may stay silent instead of rejecting it. The peer reserves permits for handshakes, so if
-     * a handshake times out too, the session may still be valid.
+     * a handshake times out too, the session may still be valid. Ending the session at once would let an attacker who blocks handshakes
+     * stop replication.
      */
     void doubt(NodeId server, ClientSession timedOut) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());

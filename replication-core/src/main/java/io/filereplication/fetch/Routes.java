@@ -34,7 +34,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A relay that fails is passed over at once. A slow relay looks like a slow network, so a member finds it by a <em>race</em>: if a member
  * further up the chain is ahead, and sends four chunks before the relay has sent two, the relay is passed over. Each member mostly probes the
- * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays.
+ * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays. The bytes of a race are
+ * dropped, because a trial change of the source would waste the requests in flight. No fixed minimum rate would fit two networks.
  *
  * <p>A member that catches up needs no chain, because the others have its files. Each of its workers begins with the least busy member
  * ({@link #borrow}), and a large file comes from all members at once ({@link Stripes}).

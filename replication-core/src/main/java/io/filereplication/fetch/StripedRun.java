@@ -28,6 +28,9 @@ import org.jspecify.annotations.Nullable;
  * <p>All requested ranges lie within a window that begins at the end of the partial file, which bounds the memory. A peer that fails in any
  * way is left out, and others send its ranges. The run ends when the file has an outcome, or when no peer is left. If only the first peer is
  * left, the run ends after the ranges in flight, because a {@link FetchRun} needs less memory and does not poll.
+ *
+ * <p>Appending in order leaves no holes, so the file resumes like any other and is hashed once. Writing each range at its offset would need
+ * a second pass and a record of the holes.
  */
 final class StripedRun implements AutoCloseable {
     /** While the next chunk is awaited, the other responses are polled this often, to measure their peers. */

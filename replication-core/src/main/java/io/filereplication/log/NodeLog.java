@@ -11,7 +11,7 @@ import org.slf4j.Logger;
 
 /**
  * The logger of one group on one node (not the Raft log). Each line begins with the node and the group, as in Ratis:
- * {@code n1@group-0123456789AB: ...}.
+ * {@code n1@group-0123456789AB: ...}. The logging library's diagnostic context would be visible only where it is configured.
  *
  * <p>Changes of state are always logged. A repeated failure is logged at most once per {@link #SUMMARY_INTERVAL}, with the
  * number of occurrences since the last line. The occurrences in between are logged at DEBUG. Two failures are the same if their

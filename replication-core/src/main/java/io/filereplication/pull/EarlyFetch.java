@@ -39,6 +39,7 @@ import org.slf4j.LoggerFactory;
  * time of a response does not depend on the amount of data, or on a relay.
  *
  * <p>A file that is here already is hashed in place of the fetch, unless the request {@linkplain FileToHold#mayTrust allows} otherwise.
+ * Without the hash, a put of good bytes could be acknowledged on a damaged copy.
  *
  * <p>Thread-safe.
  */

@@ -44,7 +44,9 @@ import org.jspecify.annotations.Nullable;
  * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest state. So each change
  * waits only for finitely many steps: no begun state ever needs more files, and a group can only be joined to finitely many older ones.
  *
- * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue.
+ * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue. If the disk rejects one
+ * path, the other paths wait too, because readers would take them for the complete change. A step that failed halfway is not undone,
+ * because readers would see both states during the undo.
  *
  * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference between the
  * manifest and the published files then counts as one change.

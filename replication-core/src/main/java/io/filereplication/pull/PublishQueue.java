@@ -19,6 +19,8 @@ import org.slf4j.LoggerFactory;
  * Publishes kept files and ends their pulls. The files of a change are published in one switch, when {@link PendingChanges} says that all are
  * here. Other files wait in the {@link PublishLine} and are published in batches.
  *
+ * <p>Workers do not publish, because the files of a change must appear together, and many files can share one fsync.
+ *
  * <p>Thread-safe. One serial task publishes, and the non-private methods never block.
  */
 final class PublishQueue {

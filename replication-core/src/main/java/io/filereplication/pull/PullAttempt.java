@@ -34,6 +34,9 @@ import org.slf4j.LoggerFactory;
  * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer after another, and
  * ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
  *
+ * <p>A checksum mismatch ends the attempt, and the next one starts at another peer. Going on quietly with the next peer would hide an
+ * integrity problem.
+ *
  * <p>Used by one thread at a time: another worker may keep the complete file. Blocks on the disk and the network.
  */
 final class PullAttempt {

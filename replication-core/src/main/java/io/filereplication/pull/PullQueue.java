@@ -34,9 +34,10 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Small files and large files wait in separate queues. Each kind may use {@link PullerConfig#workers()} workers, and both together one
- * more than that, so neither kind waits for the other. At most {@link PullerConfig#queueSize()} pulls of each kind wait for a worker, and
- * at most {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these limits are <em>deferred</em>: a later scan finds them
- * again. No pull starts while the {@link PublishLine} is full.
+ * more than that, so neither kind waits for the other. A priority for small files would starve large ones, and a lower limit for large
+ * files would leave a worker idle. At most {@link PullerConfig#queueSize()} pulls of each kind wait for a worker, and at most
+ * {@link PullerConfig#waitingSize()} wait for a retry. Files beyond these limits are <em>deferred</em>: a later scan finds them again. No
+ * pull starts while the {@link PublishLine} is full.
  *
  * <p><b>Threads:</b> thread-safe. All methods are short and work in memory, so the apply thread never waits here for a disk or a peer. A
  * pull may end while it is in flight. The queue then ignores all reports about the pull.

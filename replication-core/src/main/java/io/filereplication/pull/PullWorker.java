@@ -145,7 +145,10 @@ final class PullWorker {
         }
     }
 
-    /** Pulls that start at another peer than the first pull go back to the queue, so that they do not wait for a slow peer. */
+    /**
+     * Pulls that start at another peer than the first pull go back to the queue, so that they do not wait for a slow peer. The peer is not
+     * chosen when a file is queued, because that happens on the apply thread, and the choice would become stale.
+     */
     private Deque<PullAttempt> attemptsAtOnePeer(List<Pull> pulls, List<NodeId> ofFirst, @Nullable NodeId borrowed) {
         Deque<PullAttempt> attempts = new ArrayDeque<>(pulls.size());
         List<Pull> others = new ArrayList<>();
@@ -370,7 +373,11 @@ final class PullWorker {
 
     // Files of unknown content.
 
-    /** Hashes the files that wait for it, one at a time. So a node that lost its journal reads its disk instead of the network. */
+    /**
+     * Hashes the files that wait for it, one at a time. So a node that lost its journal reads its disk instead of the network. Runs outside
+     * the attempts, because a node that is paused or has no leader must still hash a file before it serves the file, and because a lost
+     * journal would occupy all workers.
+     */
     void wakeToVerify() {
         verifying.request();
     }

@@ -14,6 +14,9 @@ import java.util.TreeSet;
  * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
  * counts as missing until a scan that began later has finished.
  *
+ * <p>Readiness does not wait for {@link #caughtUpIndex}. That index passes a missing file when a newer version replaces it, although the
+ * path is still empty. It also stops at a file that no member has, which an operator can exclude from readiness.
+ *
  * <p>Thread-safe. Changes take the lock of this object for a moment. Reads of the readiness take no lock.
  */
 final class Readiness {

@@ -47,7 +47,10 @@ final class Reconciler {
         this.wakeups = wakeups;
     }
 
-    /** Called when this process's writer session is open. Until then the manifest may be out of date, and nothing is queued. */
+    /**
+     * Called when this process's writer session is open. Until then the manifest may be out of date, and nothing is queued. So the replay
+     * of the log fetches no file that a later entry deletes.
+     */
     void open() {
         isOpen = true;
     }

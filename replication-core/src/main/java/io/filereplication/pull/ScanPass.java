@@ -21,8 +21,8 @@ import org.slf4j.LoggerFactory;
  * the queue is full.
  *
  * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files until all new ones are
- * here. There are three exceptions: this node has published nothing yet, too many paths differ, or the change takes longer than {@link
- * #CATCH_UP_CHANGE_TIMEOUT}.
+ * here. Publishing new files at once would show the output of a compaction beside its inputs. Files appear one by one in three cases: this
+ * node has published nothing yet, too many paths differ, or the change takes longer than {@link #CATCH_UP_CHANGE_TIMEOUT}.
  *
  * <p>Has no lock. Only the serial task of {@link CatchUpScan} uses it, except for {@link #canResume} and {@link #counts}.
  */

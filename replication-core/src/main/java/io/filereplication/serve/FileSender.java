@@ -33,6 +33,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Sends or rejects each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit.
+ *
+ * <p>Files are read, not mapped. Mapping would save a copy, 0.3 s per GiB, but the JVM crashes if another program truncates a mapped file.
  */
 final class FileSender {
     private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);

@@ -16,6 +16,8 @@ import org.jspecify.annotations.Nullable;
  * responses to unauthenticated senders, as well as buffers and bandwidth. A node with ten groups therefore uses the
  * threads and the memory of one.
  *
+ * <p>With permits for each group, the transfers of ten groups could take all threads and block handshakes.
+ *
  * <p>Thread-safe and non-blocking.
  */
 public final class ServeCapacity {

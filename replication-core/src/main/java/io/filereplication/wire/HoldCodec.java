@@ -35,7 +35,10 @@ final class HoldCodec {
     /** Bytes per file in the response. */
     static final int RESPONSE_BYTES = 1 + 8 + 8;
 
-    /** Builds up to 0.3.0 take this bit for a part of the length, and so reject the request as malformed. */
+    /**
+     * Builds up to 0.3.0 take this bit for a part of the length, and so reject the request as malformed. The flag marks the exception (a
+     * move or a copy), so that the request of a put is the same for every build.
+     */
     private static final int MAY_TRUST = 0x8000;
 
     private static final State[] STATES = State.values();

@@ -5,6 +5,9 @@ import java.util.Arrays;
 /**
  * A sliding window that detects replayed request counters in a session. Remembers the last {@value #WIDTH} counters up
  * to the highest. Older counters are rejected, so no counter is accepted twice. Not thread-safe.
+ *
+ * <p>Freshness comes from nonces and counters. Timestamps would need a tolerance that is shorter than the memory of nonces, and longer than
+ * any clock error.
  */
 public final class ReplayWindow {
     /** Number of counters that are remembered, counted back from the highest. */

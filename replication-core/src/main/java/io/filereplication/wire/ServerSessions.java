@@ -40,7 +40,10 @@ public final class ServerSessions {
     /** Maximum number of proven sessions of one node. */
     public static final int MAX_PROVEN_PER_NODE = 8;
 
-    /** Time reserved for a handshake. During this time, no later session evicts the session. */
+    /**
+     * Time reserved for a handshake. During this time, no later session evicts the session. Otherwise a few recorded hellos could end a
+     * genuine handshake. A second round trip would prevent that too, but would delay every session.
+     */
     static final long UNDER_WAY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     static final long UNPROVEN_NANOS = TimeUnit.SECONDS.toNanos(30);
@@ -198,7 +201,8 @@ public final class ServerSessions {
      * Verifies a request: its tag, its session, and that its counter was not used before. The items are read later.
      *
      * <p>The session of a member becomes proven. The session of any other node stays unproven or becomes unproven
-     * again. Such a session continues if the node becomes a member and soon expires otherwise.
+     * again. Such a session continues if the node becomes a member and soon expires otherwise. Ending it at once would make the other
+     * requests of a new member fail like those of a stranger.
      *
      * @throws WireException if the sender must get the uniform rejection
      */

@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
  * A directory with the files of one log index under their paths, and the {@link BackupList} of their entries. The record has the first line
  * of that list.
  *
+ * <p>The files are plain, so any tool can read them, and the next backup can share them through hard links. Files that are named by their
+ * digest would be useless without this program.
+ *
  * @param prefix the backup has only paths that begin with it; empty for all
  * @param logIndex negative in the backups of older builds, and in a local backup that is not the manifest at one index
  * @param excluded the number of files that the node has left out; negative in the backups of older builds

@@ -33,6 +33,8 @@ import org.jspecify.annotations.Nullable;
  *   at the bootstrap                      files-1
  *   after the loss of the directory       files-1-k4xwz
  * </pre>
+ *
+ * <p>The first id is not random, because all members must bootstrap the group with the same ids.
  */
 final class Identity {
     private static final String FILE_NAME = "node-id";

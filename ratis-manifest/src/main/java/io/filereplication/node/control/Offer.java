@@ -18,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  *   path      /home/ann/report.parquet
  *   identity  (dev=801,ino=1835023) 5000000 2026-11-22T08:15:30.123456789Z
  * </pre>
+ *
+ * <p>Always sending the bytes through the socket would copy them twice.
  */
 public final class Offer {
     private Offer() {}

@@ -3,6 +3,9 @@
  *
  * <p><b>Place in the flow:</b> between {@code cli}, which has the commands, and {@code node.command}, which executes them.
  *
+ * <p>HTTP would need a token, one more secret to keep. A Raft client in each command could neither put bytes on a node's disk nor see the
+ * node's files.
+ *
  * <p><b>Invariant:</b> only the owner can use the socket. The socket's mode, its directory, and the kernel's information about
  * the other end ensure this. So the commands add no way in over the network.
  */

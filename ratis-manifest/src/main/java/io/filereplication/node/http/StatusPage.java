@@ -19,7 +19,7 @@ import java.util.stream.Collectors;
 
 /**
  * Renders the state of the group as text and as HTML. It shows no file names, because the endpoint has no
- * authentication.
+ * authentication. Loopback is no exception, because every user of the machine can read the page there.
  *
  * @param name this node and its group
  * @param here this node's status
