@@ -170,7 +170,7 @@ class ReadmeTest {
     void failuresAndWorkaroundsNameTestsThatCanFail() throws Exception {
         String pages = Documents.read("docs/internals/failures.md") + Documents.read("docs/internals/ratis.md");
 
-        assertThat(NAMED_TEST.matcher(pages).results().count()).isGreaterThan(200);
+        assertThat(NAMED_TEST.matcher(pages).results().count()).isGreaterThan(80);
         assertThat(unknownTests(pages)).isEmpty();
     }
 

@@ -22,7 +22,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Failures of liveness in docs/internals/failures.md that the puller prevents. */
+/** Failures of liveness that the puller prevents. */
 class PullerLivenessTest {
     private static final byte[] CONTENT = content("some content");
     private static final int SMALL_DISK = 8 << 20;

@@ -22,7 +22,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Lost or wrong data and false readiness: failures in docs/internals/failures.md that the puller prevents. */
+/** Lost or wrong data and false readiness: failures that the puller prevents. */
 class PullerLossTest {
     private static final byte[] OLD = content("the old content");
     private static final byte[] NEW = content("the new content");

@@ -22,7 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Promises of the puller that have no number in docs/internals/failures.md. */
+/** Promises of the puller about retries, unreadable files, a full scheduler, and filters. */
 class PullerPromisesTest {
     private static final byte[] CONTENT = content("some content");
     private static final byte[] BULK = new byte[(1 << 20) + 1];

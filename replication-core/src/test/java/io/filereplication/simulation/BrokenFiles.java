@@ -19,7 +19,7 @@ import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Local files with the bugs of docs/internals/failures.md, one each. */
+/** Local files with one deliberate bug each. */
 final class BrokenFiles {
     private BrokenFiles() {}
 

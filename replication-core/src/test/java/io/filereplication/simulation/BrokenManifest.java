@@ -18,7 +18,7 @@ import java.util.UUID;
 import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
-/** Ways of not hearing, or not believing, what the manifest says: bugs of docs/internals/failures.md, one each. */
+/** Ways of not hearing, or not believing, what the manifest says: one deliberate bug each. */
 final class BrokenManifest {
     private static final long LATE_NANOS = 5_000_000_000L;
     private static final int ROOM_IN_THE_QUEUE = 2;

@@ -15,7 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeSet;
 
-/** Fetching and choosing peers with the bugs of docs/internals/failures.md, one each. */
+/** Fetching and choosing peers with one deliberate bug each. */
 final class BrokenPeers {
     private static final Duration BACKOFF = Duration.ofSeconds(5);
     private static final long SOCKET_TIMEOUT = 10_000_000_000L;

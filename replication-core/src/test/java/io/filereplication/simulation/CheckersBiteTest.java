@@ -15,7 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 
 /**
- * The checkers find what they are there for: with one part replaced by one that has a bug of docs/internals/failures.md, some seed out of 400
+ * The checkers find what they are there for: with one part replaced by one that has a deliberate bug, some seed out of 400
  * violates what it should.
  *
  * <p>A registration that fails unnoticed cannot occur in this module; its tests are beside the client.
