@@ -150,7 +150,7 @@ class OnDemandIT {
         }
     }
 
-    /** The other state machine stands for a former version of the application, which uses the first way. */
+    /** The other state machine stands for a former version of the application, which is wrapped. */
     @Test
     @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
     void aMemberThatExpectsSnapshotFilesGetsNoCheckpoint() throws Exception {

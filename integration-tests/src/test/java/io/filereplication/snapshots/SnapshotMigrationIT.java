@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The way in and the way back of docs/snapshots.md, for a running cluster that has its own RPC type. */
+/** Enables and disables snapshot shipping as docs/snapshots.md says, in a running cluster that has its own RPC type. */
 @Timeout(value = 480, unit = TimeUnit.SECONDS)
 class SnapshotMigrationIT {
     /** An application's own RPC type. */
