@@ -45,6 +45,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Two writes within one tick of the file system's clock leave the same stamp. So a file is remembered only if its ctime was older than
  * a tick when the command began, and if its stamp after the hashing is still that of the walk.
+ *
+ * <p>The command keeps the digests, because the node may run in a container or as another user. Size and mtime alone prove nothing, because
+ * builds and archives set the mtime.
  */
 final class DigestCache implements AutoCloseable {
     private static final byte[] MAGIC = "FRDC\u0001".getBytes(StandardCharsets.US_ASCII);

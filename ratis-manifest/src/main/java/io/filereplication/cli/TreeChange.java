@@ -100,7 +100,8 @@ final class TreeChange implements AutoCloseable {
     }
 
     /**
-     * Makes the changes. Returns the exit code.
+     * Makes the changes. Returns the exit code. Other writers are detected afterwards, because a condition for each unchanged file would
+     * miss new files. A lock file for the prefix would miss a put, and a prefix inside another one.
      *
      * @param isConditional true if the command fails when another writer has changed the files since the comparison. A change that
      *     touches the same paths is rejected; other paths are checked afterwards, because a log entry has no condition on a prefix

@@ -20,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  * The node votes if they show that it is new: either a member with a leader has never seen it write, or no listed member has a history.
  *
  * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not thread-safe.
+ *
+ * <p>The list in the settings alone is not trusted, because a stale list would cause a split brain. The wait for silent members has a
+ * timeout, or no group could bootstrap without its last member.
  */
 final class Bootstrap {
     /** The standing of a listener until it has caught up for the first time. */
@@ -35,7 +38,8 @@ final class Bootstrap {
 
     /**
      * @param listed the initial members in the settings; none if the node waits to be added
-     * @param joins true if the group may exist without this node. Then a silent member is awaited without a timeout
+     * @param joins true if the group may exist without this node. Then a silent member is awaited without a timeout, or two new nodes
+     *     would bootstrap a second group while the only old member restarts
      * @param isListener true if the node is to be a listener. It keeps its id after the loss of its log, unless the group has it as a voter
      * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
      */

@@ -25,7 +25,10 @@ public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration
         return group.getPeers().stream().map(RaftIds::nodeId).toList();
     }
 
-    /** Returns true if this node is to be a listener. Once the node is a member, the group's configuration decides. */
+    /**
+     * Returns true if this node is to be a listener. Once the node is a member, the group's configuration decides. Otherwise a copied
+     * settings file could change the quorum.
+     */
     public boolean isListener() {
         return RaftIds.isListener(self) || isListedAsListener();
     }

@@ -34,6 +34,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one connection.
  *
+ * <p>The RPCs of a silent peer are rejected, because mixed histories cannot be separated again. A peer of an older build responds without a
+ * history, and is trusted.
+ *
  * <p>Thread-safe. Never blocks.
  */
 public final class LogIdentity {

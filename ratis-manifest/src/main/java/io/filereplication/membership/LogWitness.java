@@ -30,7 +30,12 @@ import org.slf4j.LoggerFactory;
  * cannot notice that: a log without its last segments looks like the log of a slow follower.
  *
  * <p>The record follows the Raft directory and is never ahead of it, so Raft never waits for the disk of the files. It is written right after each
- * change, which survives a kill, and fsynced once a second.
+ * change, which survives a kill, and fsynced once a second. The price is that a copy of the Raft directory goes unnoticed if it is only
+ * milliseconds older than a kill. The journal cannot replace the record, because it knows neither the term nor the entries whose files are
+ * not published.
+ *
+ * <p>A node that is behind its record keeps its id, because a new id would need an operator wherever ids are fixed. The commit indexes that
+ * Ratis reports are no witness of a loss, because a follower may report more than it has on its disk.
  *
  * <p>Thread-safe. The lock of this object is held while the file is written.
  */

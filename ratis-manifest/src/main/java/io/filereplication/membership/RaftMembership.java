@@ -28,6 +28,9 @@ import org.jspecify.annotations.Nullable;
  * The group's voters and listeners, from the Raft configuration. While the configuration is changing, the members of the previous
  * one are included. Empty before the server exists. The addresses in the configuration date from its last change, so
  * the addresses in the settings take precedence.
+ *
+ * <p>Moved members cannot be handled by rewriting {@code raft-meta.conf}, as Ratis's shell does, because newer configurations in the log
+ * replace that file.
  */
 public final class RaftMembership implements Membership, DataStreamAddresses {
     private final Supplier<@Nullable RaftServer> server;

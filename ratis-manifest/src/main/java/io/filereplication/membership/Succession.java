@@ -19,10 +19,10 @@ import org.slf4j.LoggerFactory;
 /**
  * Transfers the leadership to a voter that is better connected than this leader, and before this leader stops.
  *
- * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than the leader, and enough
- * for a quorum. The leader's links count until they are known to be blocked, and the successor's only while they are known to work. So the
- * leadership stays if a third voter fails. Each voter counts its own links, whoever leads, so the leadership cannot go round in circles while
- * the network stays as it is.
+ * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than the leader, and
+ * enough for a quorum. The leader's links count until they are known to be blocked, and the successor's only while they are known to work.
+ * So the leadership stays if a third voter fails. Each voter counts its own links, whoever leads, so the leadership cannot go round in
+ * circles while the network stays as it is. The leader does not just step down, because the same node may win the election.
  *
  * <p>One thread at a time calls {@link #check}. Any thread may call {@link #resign}.
  */

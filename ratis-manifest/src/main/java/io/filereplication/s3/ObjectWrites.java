@@ -14,7 +14,11 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
-/** PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe. */
+/**
+ * PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe.
+ *
+ * <p>CopyObject replies before the second file exists, because the hard links of a quorum already make the object durable and readable.
+ */
 final class ObjectWrites {
     private static final int MAX_DELETED_CHARS = Namespace.MAX_PAGE * ObjectName.MAX_KEY_BYTES;
 

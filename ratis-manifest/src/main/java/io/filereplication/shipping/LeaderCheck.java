@@ -20,8 +20,9 @@ import org.jspecify.annotations.Nullable;
  * Accepts only snapshots that can be a prefix of the leader's log: they belong to the leader's history, and end at or before the
  * leader's term and commit index. The leader counts an installed snapshot as a copy of its own entries, and cannot check it.
  *
- * <p>An offer has the history of the member that makes it, because a member offers only snapshots of its own history. A follower with
- * a history has the leader's, because it rejects all other leaders. A follower without one requests the history from each new leader.
+ * <p>An offer has the history of the member that makes it, because a member offers only snapshots of its own history. A follower with a
+ * history has the leader's, because it rejects all other leaders. A follower without one requests the history from each new leader. The
+ * offer has no field for the history, because older builds could neither read nor send one.
  *
  * <p>Thread-safe.
  */

@@ -9,7 +9,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Keeps Ratis from purging log entries on which another member has a lease. Ratis purges up to the index that {@code takeSnapshot}
- * returns, so this class reports an older index than that of the newest snapshot.
+ * returns, so this class reports an older index than that of the newest snapshot. No fixed number of retained entries would fit every size
+ * of snapshot.
  *
  * <p>Only the thread that applies the log uses the indexes, except before that thread starts.
  */

@@ -11,6 +11,9 @@
  *   <li>On a sender, {@code SnapshotPublisher} offers each new snapshot, and {@code LogRetention} keeps leased entries from a purge.
  * </ul>
  *
+ * <p>The state machine is wrapped, so that one line ships the snapshots of an application. An interface would have to be implemented and
+ * tested by each application.
+ *
  * <p><b>Invariant:</b> a snapshot is reported to the leader only when all its files are durable here. From then on, this member never
  * returns to the old state.
  */

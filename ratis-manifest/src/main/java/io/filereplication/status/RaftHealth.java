@@ -30,7 +30,10 @@ import org.jspecify.annotations.Nullable;
  * last heard.
  */
 public final class RaftHealth {
-    /** A node without a leader reports a problem after this time. Shorter gaps are normal elections. */
+    /**
+     * A node without a leader reports a problem after this time. Shorter gaps are normal elections. Ratis's {@code notifyExtendedNoLeader}
+     * cannot replace this check: it comes after a minute, only on voters, and never reports a new leader.
+     */
     private static final Duration MAX_LEADERLESS = Duration.ofSeconds(10);
 
     private final RaftGroupId group;

@@ -62,7 +62,8 @@ import org.slf4j.LoggerFactory;
  *   history                                the history of all these snapshots, as text; missing if they have none
  * </pre>
  *
- * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once.
+ * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once. The store has hard links, because the
+ * state machine may delete its own files during a transfer, and copies would cost time and space for each snapshot.
  *
  * <p><b>Crash safety:</b> a file moves to {@code files/} when its bytes are durable. A list whose files are not all here belongs to an
  * unfinished download. The next start deletes everything except the newest snapshots and the unfinished one.

@@ -50,6 +50,9 @@ import org.slf4j.LoggerFactory;
  * <p>A journal starts with a checkpoint of everything that was published when it was created, called the <i>beginning</i>. Records of later
  * switches follow. When they are as long as the beginning, the journal is compacted: a new journal replaces the old one.
  *
+ * <p>The format is our own, because an embedded database would bring its own recovery, locks and file format, for a map that fits into
+ * memory.
+ *
  * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the switch with {@link
  * Switch#finish}.
  *

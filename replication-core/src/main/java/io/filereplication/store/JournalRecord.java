@@ -69,7 +69,10 @@ record JournalRecord(
     enum Note {
         /** The id of the manifest's history. */
         HISTORY,
-        /** The reason why the journal does not match the manifest. Empty if they match. */
+        /**
+         * The reason why the journal does not match the manifest. Empty if they match. Stored, because otherwise a restart would remove all
+         * files of the other history.
+         */
         DISTRUST,
         /** The position and the start time of the scrub. */
         SCRUB

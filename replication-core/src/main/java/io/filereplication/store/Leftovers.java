@@ -17,7 +17,8 @@ import java.util.concurrent.atomic.AtomicInteger;
  * restored. A removal hashes the file at such a path, and removes it if it has the entry's content.
  *
  * <p>A program may place the same bytes again in order to register them. So a delete counts only if the journal had not reached it at the
- * start, and a file only if it is older than this process.
+ * start, and a file only if it is older than this process. The status does not report other unregistered files, because placing files is
+ * normal use.
  *
  * <p>Thread-safe; no I/O. Bounded: the files of further deletes stay, like those of other programs.
  */

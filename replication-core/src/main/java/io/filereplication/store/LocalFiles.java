@@ -295,7 +295,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException;
 
     /**
-     * Like {@link #keepLinked}, for a change in which the source keeps its file. The pull of the target makes the copy.
+     * Like {@link #keepLinked}, for a change in which the source keeps its file. The pull of the target makes the copy. The free space must
+     * cover all unfinished copies, because nothing else slows down a client that copies faster than the disk.
      *
      * @return null also if the disk has no space for this copy and for those that pulls still have to make
      */

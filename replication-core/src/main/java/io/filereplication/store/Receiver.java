@@ -23,7 +23,12 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Receives files from peers, and turns the complete ones into kept files. Thread-safe. */
+/**
+ * Receives files from peers, and turns the complete ones into kept files. Thread-safe.
+ *
+ * <p>Small files pass through {@code kept/} too. Publishing them from {@code partial/} would save a rename, but every user of a kept file
+ * would have to know two places.
+ */
 final class Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(Receiver.class);
     /** If the first file of another path turns out to be damaged, a second one is tried. */

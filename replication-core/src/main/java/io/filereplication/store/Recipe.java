@@ -20,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Numbers are big-endian. The path of a part above 1 MiB is empty, because the {@link ContentIndex} finds such a part.
+ *
+ * <p>A member that misses the recipe fetches the file. A field in the log entry would need a new log format, and a registered recipe would
+ * need a second commit and a cleaner.
  */
 public final class Recipe {
     /** A larger file would be fetched in the background, and could arrive after the file that it describes. */

@@ -42,7 +42,8 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>Two published paths never share an inode, so a program that writes into one cannot change the other. This class predicts from the
- * manifest whether a copy is needed, on the thread of the pull. {@link Publisher} has the last word, under the lock of the switch.
+ * manifest whether a copy is needed, on the thread of the pull. {@link Publisher} has the last word, under the lock of the switch. A move
+ * trusts the file's stamp, as a read does, so unnoticed damage moves with the file until the scrub finds it.
  *
  * <p>Thread-safe.
  */

@@ -35,10 +35,12 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has changed.
- * After a later crash, {@link #finish} repeats steps 3 and 4.
+ * After a later crash, {@link #finish} repeats steps 3 and 4. So step 4 needs no fsync of its directories. {@code SwitchCrashTest} shows
+ * why each other fsync is needed.
  *
- * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to {@code
- * kept/} in step 3, so its path is empty until step 4.
+ * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
+ * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
+ * read.
  *
  * <p>Used once, with the store's lock held.
  */

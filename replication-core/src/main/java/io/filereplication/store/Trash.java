@@ -51,13 +51,17 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>A file is in the trash if its directory has both its entry and its bytes. The list is durable before the first file arrives, and a
- * file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for each directory.
+ * file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for each directory. The entries stay on the
+ * disk, because a mass delete must not need more heap than the files did. The price is that a start reads all lists.
  *
  * <p>A lost file waits in {@code kept/} until its round is over, and the {@link Collector} then brings it here. For users it is in the trash
  * from the start, so listings and sizes include the waiting files.
  *
  * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the trash is too large
  * or a new file needs the space.
+ *
+ * <p>The detour through {@code kept/} spares each switch the three fsyncs of a new directory, and keeps all promised files in one place,
+ * where older builds find them too. In one flat directory, an old list could delete the file of a later delete.
  *
  * <p>Thread-safe. Readers take no lock.
  */

@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.OptionalLong;
 
 /**
- * The limits of a node's trash.
+ * The limits of a node's trash. A time limit alone would fill small disks.
  *
  * @param time how long a file stays; zero turns the trash off
  * @param bytes the maximum size, or empty for a tenth of the disk

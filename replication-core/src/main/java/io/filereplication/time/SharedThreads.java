@@ -23,6 +23,9 @@ import org.slf4j.LoggerFactory;
  * <p>A scheduler whose tasks block never delays another; see {@link WorkerPool}. That includes scheduled tasks: the timer thread only
  * passes them to a worker, which runs those of one scheduler in order. All threads end when the last scheduler is closed.
  *
+ * <p>With a pool for each group, periodic checks would keep idle threads alive. One bounded pool could be filled by a group whose disk
+ * hangs.
+ *
  * <p>Thread-safe.
  */
 public final class SharedThreads {
