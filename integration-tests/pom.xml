@@ -252,6 +252,28 @@
       </build>
     </profile>
     <profile>
+      <!-- Many seeds of ModelIT. CONTRIBUTING.md has the command. -->
+      <id>model</id>
+      <properties>
+        <model.minutes>60</model.minutes>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <configuration>
+              <!-- The test ends by itself. -->
+              <forkedProcessTimeoutInSeconds>0</forkedProcessTimeoutInSeconds>
+              <systemPropertyVariables>
+                <model.minutes>${model.minutes}</model.minutes>
+              </systemPropertyVariables>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- Runs S3ClientsIT. CONTRIBUTING.md has the command. -->
       <id>s3-clients</id>
       <properties>

@@ -48,7 +48,7 @@ import org.apache.ratis.util.TimeDuration;
  *
  * <p>By default, a put needs only one copy, so that the other nodes pull the file afterwards. See {@link #holdingMajority}.
  */
-final class TestCluster implements AutoCloseable {
+public final class TestCluster implements AutoCloseable {
     static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final byte[] SECRET =
             "the secret that all nodes of the test cluster share".getBytes(StandardCharsets.UTF_8);
@@ -60,7 +60,7 @@ final class TestCluster implements AutoCloseable {
     private RaftGroup group;
     private int copies = 1;
 
-    TestCluster(Path directory, int nodes) {
+    public TestCluster(Path directory, int nodes) {
         this.directory = directory;
         for (int i = 1; i <= nodes; i++) {
             peers.add(newPeer("n" + i));
@@ -69,7 +69,7 @@ final class TestCluster implements AutoCloseable {
     }
 
     /** Restores the default of the software: a majority holds each file before its registration. */
-    TestCluster holdingMajority() {
+    public TestCluster holdingMajority() {
         copies = 0;
         return this;
     }
@@ -103,7 +103,7 @@ final class TestCluster implements AutoCloseable {
     }
 
     /** Changes the builder of node {@code number} at its next starts. */
-    TestCluster customize(int number, Consumer<FileReplicationNode.Builder> change) {
+    public TestCluster customize(int number, Consumer<FileReplicationNode.Builder> change) {
         customized.put(number, change);
         return this;
     }
@@ -115,7 +115,7 @@ final class TestCluster implements AutoCloseable {
         return this;
     }
 
-    FileReplicationNode start(int number) throws IOException {
+    public FileReplicationNode start(int number) throws IOException {
         FileReplicationNode.Builder builder = FileReplicationNode.newBuilder()
                 .setPeer(peers.get(number - 1))
                 .setGroup(group)
@@ -169,7 +169,7 @@ final class TestCluster implements AutoCloseable {
         return number;
     }
 
-    static RaftProperties properties() {
+    public static RaftProperties properties() {
         RaftProperties properties = new RaftProperties();
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1, TimeUnit.SECONDS));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
@@ -180,14 +180,14 @@ final class TestCluster implements AutoCloseable {
         return properties;
     }
 
-    void stop(int number) {
+    public void stop(int number) {
         FileReplicationNode node = running.remove(number);
         if (node != null) {
             node.close();
         }
     }
 
-    FileReplicationNode node(int number) {
+    public FileReplicationNode node(int number) {
         FileReplicationNode node = running.get(number);
         if (node == null) {
             throw new IllegalStateException("Node " + number + " is not running");
@@ -199,7 +199,7 @@ final class TestCluster implements AutoCloseable {
         return group;
     }
 
-    Path storageRoot(int number) {
+    public Path storageRoot(int number) {
         return directory.resolve("n" + number + "/files");
     }
 
@@ -214,7 +214,7 @@ final class TestCluster implements AutoCloseable {
     }
 
     /** Deletes a directory of a stopped node. */
-    static void wipe(Path root) {
+    public static void wipe(Path root) {
         try (Stream<Path> files = Files.walk(root)) {
             files.sorted(Comparator.reverseOrder()).forEach(file -> {
                 try {

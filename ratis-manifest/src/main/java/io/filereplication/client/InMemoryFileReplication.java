@@ -20,6 +20,7 @@ import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.ViewLoop.Made;
+import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
@@ -542,7 +543,7 @@ public class InMemoryFileReplication implements FileReplication {
                         .toList());
         for (FileEntry old : left) {
             Content content = Objects.requireNonNull(former.get(old.path()));
-            boolean isLost = !old.path().isHidden() && !isMoved.test(old);
+            boolean isLost = !old.path().isHidden() && !old.path().startsWith(Names.S3_MARKERS) && !isMoved.test(old);
             deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content, isLost));
         }
         for (FileEntry entry : after) {

@@ -1,0 +1,171 @@
+package io.filereplication.model;
+
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileNotLocalException;
+import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
+import io.filereplication.model.Checks.Difference;
+import io.filereplication.model.Model.Expectation;
+import io.filereplication.model.Model.Outcome;
+import io.filereplication.time.Deadline;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Runs the steps of seeds against the model, and shrinks a sequence that fails. CONTRIBUTING.md has the command for the long form. */
+class ModelIT {
+    private static final String MINUTES = "model.minutes";
+    /** Long enough for an overloaded machine. Only a failing step waits for it. */
+    private static final Duration TIMEOUT = Duration.ofSeconds(Long.getLong("model.bound", 60));
+    /** Shrinking fails often, so it waits less. Its result must fail again with {@link #TIMEOUT}. */
+    private static final Duration SHRINKING_TIMEOUT = Duration.ofSeconds(3);
+
+    private static final Duration MAX_SHRINKING = Duration.ofSeconds(Long.getLong("model.shrinking", 300));
+    /** Keeps backups of all files from being empty. S3's markers, which the model lacks, would otherwise decide that. */
+    private static final Step FIRST = new Step.Put(1, Step.Door.API, "top", Content.A, "", 3);
+
+    @TempDir
+    Path directory;
+
+    /** @param steps the numbers of the steps that ran, up to the one that failed */
+    private record Failure(List<Integer> steps, String subject, Throwable cause) {}
+
+    @ParameterizedTest
+    @ValueSource(longs = {1, 2})
+    @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theNodesFollowTheModelInTheSeedsOfEachBuild(long seed) throws Exception {
+        check(seed, "");
+    }
+
+    /** Begins new seeds until the time is over, or one has failed. */
+    @Test
+    @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theNodesFollowTheModelInManySeeds() throws Exception {
+        Deadline end = new Deadline(System::nanoTime, Duration.ofMinutes(Long.getLong(MINUTES, 0)));
+        long seed = Long.getLong("model.first", System.currentTimeMillis() / 1000);
+        String steps = System.getProperty("model.steps", "");
+        do {
+            check(seed++, steps);
+        } while (steps.isEmpty() && !end.isOver());
+    }
+
+    /** @param chosen the numbers of the steps, with commas between them; empty for all */
+    private void check(long seed, String chosen) throws Exception {
+        List<Step> plan = Plan.of(seed);
+        List<Integer> numbers = chosen.isEmpty()
+                ? IntStream.range(0, plan.size()).boxed().toList()
+                : Stream.of(chosen.split(",", -1)).map(Integer::valueOf).toList();
+        Failure failure = run(plan, numbers, TIMEOUT);
+        System.out.println("Seed " + seed + (failure == null ? " passed" : " failed: " + failure.cause()));
+        if (failure == null) {
+            return;
+        }
+        Failure shrunk = chosen.isEmpty() ? shrink(plan, failure) : failure;
+        throw new AssertionError(
+                "Seed " + seed + " fails after these " + shrunk.steps().size() + " steps:\n"
+                        + shrunk.steps().stream()
+                                .map(number -> "  " + number + ". " + plan.get(number) + "\n")
+                                .collect(Collectors.joining())
+                        + shrunk.cause().getMessage() + "\nRepeat them with:\n  mvn -B -ntp -q -Pmodel -Dmodel.first="
+                        + seed + " -Dmodel.steps="
+                        + shrunk.steps().stream().map(String::valueOf).collect(Collectors.joining(","))
+                        + " -Dtest=None -Dit.test=ModelIT -Dsurefire.failIfNoSpecifiedTests=false verify",
+                shrunk.cause());
+    }
+
+    /** Leaves out ever smaller runs of steps, as long as the rest fails with the same subject. */
+    private Failure shrink(List<Step> plan, Failure first) throws Exception {
+        Deadline end = new Deadline(System::nanoTime, MAX_SHRINKING);
+        Failure best = first;
+        for (int length = Integer.highestOneBit(first.steps().size()); length > 0; length /= 2) {
+            // The last step has failed, so it stays.
+            for (int to = best.steps().size() - 1;
+                    to > 0 && !end.isOver();
+                    to = Math.min(to - length, best.steps().size() - 1)) {
+                List<Integer> fewer = new ArrayList<>(best.steps());
+                fewer.subList(Math.max(0, to - length), to).clear();
+                Failure failure = run(plan, fewer, SHRINKING_TIMEOUT);
+                if (failure != null && failure.subject().equals(first.subject())) {
+                    best = failure;
+                }
+            }
+        }
+        Failure confirmed = best.equals(first) ? first : run(plan, best.steps(), TIMEOUT);
+        return confirmed == null ? first : confirmed;
+    }
+
+    /** Runs the steps on new nodes. Returns null if they pass. */
+    private @Nullable Failure run(List<Step> plan, List<Integer> numbers, Duration timeout) throws Exception {
+        Nodes nodes = new Nodes(Files.createDirectory(directory.resolve("run")), timeout);
+        try {
+            Model model = initialModel();
+            nodes.startAll();
+            FIRST.run(nodes, model);
+            new Checks(nodes, model).await();
+            List<Integer> ran = new ArrayList<>();
+            for (int number : numbers) {
+                Step step = plan.get(number);
+                Expectation expected = expect(step, model);
+                if (expected.outcome() != Outcome.SKIPPED) {
+                    ran.add(number);
+                    System.out.println(java.time.LocalTime.now() + " " + number + ". " + step + ", expected: "
+                            + expected.outcome());
+                    try {
+                        run(step, expected, nodes, model);
+                    } catch (AssertionError | Exception e) {
+                        return new Failure(
+                                ran,
+                                e instanceof Difference known
+                                        ? known.subject
+                                        : e.getClass().getName(),
+                                e);
+                    }
+                }
+            }
+            return null;
+        } finally {
+            nodes.close();
+        }
+    }
+
+    private static void run(Step step, Expectation expected, Nodes nodes, Model model) throws Exception {
+        try {
+            step.run(nodes, model);
+            if (expected.outcome() == Outcome.REJECTED) {
+                throw new Difference("outcome", "the step was done, but the model rejects it");
+            }
+            expected.effect().run();
+        } catch (Nodes.Rejected
+                | ChangeRefusedException
+                | TooFewCopiesException
+                | FileNotLocalException
+                | StorageException e) {
+            if (expected.outcome() == Outcome.DONE) {
+                throw e;
+            }
+        }
+        new Checks(nodes, model).await();
+    }
+
+    static Model initialModel() {
+        Model model = new Model();
+        FIRST.expect(model).effect().run();
+        return model;
+    }
+
+    static Expectation expect(Step step, Model model) {
+        return model.node(step.node()).isRunning ? step.expect(model) : Expectation.SKIPPED;
+    }
+}
