@@ -313,10 +313,7 @@ final class Collector {
                 && removed.isLost()
                 && ContentIndex.covers(file.sizeBytes())
                 && journal.withInode(removed.entry().sha256(), file.inode()).stream()
-                        .anyMatch(other -> other.stamp().inode() == file.inode()
-                                && other.entry()
-                                        .createdAt()
-                                        .equals(removed.entry().createdAt()));
+                        .anyMatch(other -> other.stamp().inode() == file.inode() && removed.mayHaveMovedTo(other.entry()));
         if (removed != null && isMoved) {
             journal.removed().replace(file.name(), removed, removed.discarded());
             return removed.discarded();

@@ -684,13 +684,16 @@ final class Journal implements AutoCloseable {
                 }
             }
         }
-        Removed.of(old, arrived, at).forEach(file -> removed.put(file.name(), file));
+        Removed.of(old, arrived, at, record.appliedIndex()).forEach(file -> removed.put(file.name(), file));
         if (record.part() == Part.CHANGE && !removed.isEmpty()) {
             record.given().forEach(file -> removed.remove(Names.of(file.entry())));
         }
         for (DeletedFile file : record.deleted()) {
             removed.compute(
-                    Names.of(file.entry()), (name, known) -> new Removed(file, known == null || known.isLost()));
+                    Names.of(file.entry()),
+                    (name, known) -> known == null
+                            ? new Removed(file, true, record.appliedIndex())
+                            : new Removed(file, known.isLost(), known.appliedIndex()));
         }
         takenPaths += record.taken().size();
         notes.putAll(record.notes());

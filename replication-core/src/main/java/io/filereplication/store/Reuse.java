@@ -262,7 +262,7 @@ final class Reuse {
                     LOG.debug("{} cannot be linked", place.onDisk(), e);
                 } else if (e.kind() == StorageException.Kind.NO_LINKS) {
                     found = kept.adopt(place.onDisk(), place.name(), entry.path(), true);
-                    journal.removed().putIfAbsent(place.name(), new Removed(restored, true));
+                    journal.removed().putIfAbsent(place.name(), new Removed(restored, true, 0));
                     parts.trash().renamed(place);
                 } else {
                     throw e;

@@ -661,7 +661,8 @@ public final class Store implements LocalFiles {
             }
             if (kept.get(name) != null) {
                 DeletedFile known = new DeletedFile(entry, Instant.ofEpochMilli(parts.now()));
-                if (journal.removed().putIfAbsent(name, new Removed(known, !isMoved.test(entry))) == null) {
+                Removed removed = new Removed(known, !isMoved.test(entry), manifest.appliedIndex());
+                if (journal.removed().putIfAbsent(name, removed) == null) {
                     deleted.add(known);
                 }
             }

@@ -409,6 +409,23 @@ final class ReuseTest {
         assertThat(store.deleted("")).extracting(file -> file.entry().path()).containsExactly(small.path());
     }
 
+    /** Both files have one creation time and one inode. Only a move has registered the new path when the old one goes. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aMissedMoveLeavesTheTrashButARestoreAtAnotherPathDoesNot(boolean isMove) throws Exception {
+        FileEntry target = entry("b", LARGE, isMove ? 9 : 10);
+        register();
+        store.remove(List.of(A.path()));
+        register(target);
+        assertThat(receive(target)).isTrue();
+        assertThat(change(List.of(target))).containsExactly(Result.PUBLISHED);
+        assertThat(inode("b")).isEqualTo(inodeOfA);
+        fixture.manifest.round(5);
+        store.collect();
+
+        assertThat(store.isInTrash(A)).isEqualTo(!isMove);
+    }
+
     @Test
     void aMovedFileStaysReadableWhenItsOldPathIsCollected() throws Exception {
         move(A, B);
