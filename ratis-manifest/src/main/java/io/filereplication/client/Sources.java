@@ -87,7 +87,8 @@ final class Sources {
         node.files().doubt(part.path(), part.sha256());
         node.puller().enqueue(part);
         return new StorageException(
-                "This node's copy of " + part.version() + " is damaged and is fetched again: retry later");
+                "This node's copy of " + part.version() + " is damaged and is fetched again: retry later",
+                new FileNotLocalException(part.version(), "it is damaged"));
     }
 
     private OpenFile open(FileEntry source) throws IOException, StorageException, InterruptedException {

@@ -124,7 +124,7 @@ final class S3Exception extends Exception {
             return Code.SERVICE_UNAVAILABLE.because(
                     "Too few members can store the object, because they are down or full: retry when they are back");
         }
-        if (cause instanceof FileNotLocalException) {
+        if (cause instanceof FileNotLocalException || cause.getCause() instanceof FileNotLocalException) {
             return Code.SERVICE_UNAVAILABLE.because(
                     "This node does not have the bytes yet: retry, or use another node");
         }

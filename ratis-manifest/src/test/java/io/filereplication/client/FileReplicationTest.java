@@ -567,6 +567,19 @@ final class FileReplicationTest {
         assertThat(node.local.isPublished(entry)).isFalse();
     }
 
+    @Test
+    void aCopyOfADamagedFileFailsBecauseTheBytesAreNotHere() throws Exception {
+        node.startPulling();
+        FileEntry entry = put(A, BYTES).join();
+        node.storage.rot(A.value(), 0);
+
+        try (FileChange change = node.files.change()) {
+            assertThatThrownBy(() -> change.copy(entry, FilePath.of("copy"), Attributes.NONE))
+                    .isInstanceOf(StorageException.class)
+                    .hasCauseInstanceOf(FileNotLocalException.class);
+        }
+    }
+
     /** A second check must report the same, although the journal no longer lists the file as published. */
     @ParameterizedTest
     @ValueSource(strings = {"other it", "put", "put here and more", ""})

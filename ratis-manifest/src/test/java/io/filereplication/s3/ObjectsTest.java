@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
+import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
@@ -415,6 +416,14 @@ class ObjectsTest extends WithEndpoint {
                 .send();
 
         assertThat(response.outcome()).isEqualTo("501 NotImplemented");
+    }
+
+    @Test
+    void aDamagedSourceIsNoInternalError() throws Exception {
+        FileEntry source = s3.write("sales/a", "0123");
+        s3.diskFailure = new StorageException("damaged", new FileNotLocalException(source.version(), "it is damaged"));
+
+        assertThat(s3.call("PUT", "/sales/b").body("0123").send().outcome()).isEqualTo("503 ServiceUnavailable");
     }
 
     @Test
