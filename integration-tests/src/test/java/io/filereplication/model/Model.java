@@ -331,11 +331,8 @@ final class Model {
             return atLeast(!isSafe ? Outcome.SKIPPED : through.hasIntact(from) ? Outcome.DONE : Outcome.EITHER);
         }
 
-        /** A move onto an equal file leaves that file its creation time, so it deletes the source. */
         Change move(String from, String to) {
-            if (!has(to, file(from).content())) {
-                moves.put(from, to);
-            }
+            moves.put(from, to);
             return delete(List.of(from)).copy(from, to, file(from));
         }
 
@@ -367,13 +364,25 @@ final class Model {
             }
         }
 
+        /** The contents of which the change leaves fewer files. The log does not say which of two equal files was moved, and which is gone. */
+        private Set<Content> reduced() {
+            Set<Content> reduced = new HashSet<>();
+            moves.forEach((from, to) -> {
+                if (files.containsKey(to) && (!moves.containsKey(to) || has(to, file(from).content()))) {
+                    reduced.add(file(to).content());
+                }
+            });
+            return reduced;
+        }
+
         private void apply() {
+            Set<Content> reduced = reduced();
             puts.forEach((path, file) -> origins.put(path, originAfter(path, file)));
             files.keySet().removeAll(deletes);
             files.putAll(puts);
             supplied.forEach(path -> promised.put(path, copies));
             for (Node node : nodes) {
-                node.published.values().forEach(copy -> allowFor(node, copy));
+                node.published.values().forEach(copy -> allowFor(node, copy, reduced));
                 node.trash.forEach(this::allowOtherAttributes);
                 if (node.isRunning) {
                     node.catchUp(moves.keySet());
@@ -388,10 +397,10 @@ final class Model {
         }
 
         /** Notes the results that the manual leaves open for a published copy. */
-        private void allowFor(Node node, Copy copy) {
+        private void allowFor(Node node, Copy copy, Set<Content> reduced) {
             String target = moves.get(copy.path);
             if (target != null) {
-                copy.isOptional |= !node.isRunning || !node.wants(target);
+                copy.isOptional |= !node.isRunning || !node.wants(target) || reduced.contains(copy.file.content());
             } else if (!copy.is(copy.path, files.get(copy.path))) {
                 copy.isOptional |= mayMove.contains(copy.file.content()) && puts.values().stream().anyMatch(file -> file.content() == copy.file.content());
             } else if (!node.isRunning) {

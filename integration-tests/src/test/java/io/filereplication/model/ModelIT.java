@@ -120,7 +120,7 @@ class ModelIT {
                 Expectation expected = expect(step, model);
                 if (expected.outcome() != Outcome.SKIPPED) {
                     ran.add(number);
-                    System.out.println(java.time.LocalTime.now() + " " + number + ". " + step + ", expected: "
+                    System.out.println(number + ". " + step + ", expected: "
                             + expected.outcome());
                     try {
                         run(step, expected, nodes, model);
