@@ -313,7 +313,8 @@ final class Collector {
                 && removed.isLost()
                 && ContentIndex.covers(file.sizeBytes())
                 && journal.withInode(removed.entry().sha256(), file.inode()).stream()
-                        .anyMatch(other -> other.stamp().inode() == file.inode() && removed.mayHaveMovedTo(other.entry()));
+                        .anyMatch(other ->
+                                other.stamp().inode() == file.inode() && removed.mayHaveMovedTo(other.entry()));
         if (removed != null && isMoved) {
             journal.removed().replace(file.name(), removed, removed.discarded());
             return removed.discarded();

@@ -36,7 +36,8 @@ record Removed(DeletedFile file, boolean isLost, long appliedIndex) {
 
     /** Returns true if {@code other} may be this file after a move. A restore keeps the creation time too, but is registered later. */
     boolean mayHaveMovedTo(FileEntry other) {
-        return other.createdAt().equals(entry().createdAt()) && other.contentLsn().index() <= appliedIndex;
+        return other.createdAt().equals(entry().createdAt())
+                && other.contentLsn().index() <= appliedIndex;
     }
 
     FileEntry entry() {
