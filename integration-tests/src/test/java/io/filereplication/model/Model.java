@@ -256,7 +256,6 @@ final class Model {
 
         private Outcome outcome = Outcome.DONE;
         private int copies = MAJORITY;
-        
 
         private Change(Node through) {
             this.through = through;
@@ -277,7 +276,9 @@ final class Model {
         Change asSync(String directory) {
             for (String path : paths(directory)) {
                 Content content = file(path).content();
-                if (content.isLarge() && (deletes.contains(path) || (puts.containsKey(path) && puts.get(path).content() != content))) {
+                if (content.isLarge()
+                        && (deletes.contains(path)
+                                || (puts.containsKey(path) && puts.get(path).content() != content))) {
                     mayMove.add(content);
                 }
             }
@@ -368,7 +369,8 @@ final class Model {
         private Set<Content> reduced() {
             Set<Content> reduced = new HashSet<>();
             moves.forEach((from, to) -> {
-                if (files.containsKey(to) && (!moves.containsKey(to) || has(to, file(from).content()))) {
+                if (files.containsKey(to)
+                        && (!moves.containsKey(to) || has(to, file(from).content()))) {
                     reduced.add(file(to).content());
                 }
             });
@@ -402,7 +404,8 @@ final class Model {
             if (target != null) {
                 copy.isOptional |= !node.isRunning || !node.wants(target) || reduced.contains(copy.file.content());
             } else if (!copy.is(copy.path, files.get(copy.path))) {
-                copy.isOptional |= mayMove.contains(copy.file.content()) && puts.values().stream().anyMatch(file -> file.content() == copy.file.content());
+                copy.isOptional |= mayMove.contains(copy.file.content())
+                        && puts.values().stream().anyMatch(file -> file.content() == copy.file.content());
             } else if (!node.isRunning) {
                 allowOtherAttributes(copy);
                 copy.isOptional |= !node.wants(copy.path);

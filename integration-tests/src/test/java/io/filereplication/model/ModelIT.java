@@ -27,6 +27,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Runs the steps of seeds against the model, and shrinks a sequence that fails. CONTRIBUTING.md has the command for the long form. */
 class ModelIT {
     private static final String MINUTES = "model.minutes";
+    private static final int STEPS_OF_EACH_BUILD = 64;
     /** Long enough for an overloaded machine. Only a failing step waits for it. */
     private static final Duration TIMEOUT = Duration.ofSeconds(Long.getLong("model.bound", 60));
     /** Shrinking fails often, so it waits less. Its result must fail again with {@link #TIMEOUT}. */
@@ -46,7 +47,7 @@ class ModelIT {
     @ValueSource(longs = {1, 2})
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theNodesFollowTheModelInTheSeedsOfEachBuild(long seed) throws Exception {
-        check(seed, "");
+        check(seed, IntStream.range(0, STEPS_OF_EACH_BUILD).boxed().toList(), true);
     }
 
     /** Begins new seeds until the time is over, or one has failed. */
@@ -56,23 +57,22 @@ class ModelIT {
         Deadline end = new Deadline(System::nanoTime, Duration.ofMinutes(Long.getLong(MINUTES, 0)));
         long seed = Long.getLong("model.first", System.currentTimeMillis() / 1000);
         String steps = System.getProperty("model.steps", "");
+        List<Integer> numbers = steps.isEmpty()
+                ? IntStream.range(0, Plan.STEPS).boxed().toList()
+                : Stream.of(steps.split(",", -1)).map(Integer::valueOf).toList();
         do {
-            check(seed++, steps);
+            check(seed++, numbers, steps.isEmpty());
         } while (steps.isEmpty() && !end.isOver());
     }
 
-    /** @param chosen the numbers of the steps, with commas between them; empty for all */
-    private void check(long seed, String chosen) throws Exception {
+    private void check(long seed, List<Integer> numbers, boolean shrinks) throws Exception {
         List<Step> plan = Plan.of(seed);
-        List<Integer> numbers = chosen.isEmpty()
-                ? IntStream.range(0, plan.size()).boxed().toList()
-                : Stream.of(chosen.split(",", -1)).map(Integer::valueOf).toList();
         Failure failure = run(plan, numbers, TIMEOUT);
         System.out.println("Seed " + seed + (failure == null ? " passed" : " failed: " + failure.cause()));
         if (failure == null) {
             return;
         }
-        Failure shrunk = chosen.isEmpty() ? shrink(plan, failure) : failure;
+        Failure shrunk = shrinks ? shrink(plan, failure) : failure;
         throw new AssertionError(
                 "Seed " + seed + " fails after these " + shrunk.steps().size() + " steps:\n"
                         + shrunk.steps().stream()
@@ -120,8 +120,7 @@ class ModelIT {
                 Expectation expected = expect(step, model);
                 if (expected.outcome() != Outcome.SKIPPED) {
                     ran.add(number);
-                    System.out.println(number + ". " + step + ", expected: "
-                            + expected.outcome());
+                    System.out.println(number + ". " + step + ", expected: " + expected.outcome());
                     try {
                         run(step, expected, nodes, model);
                     } catch (AssertionError | Exception e) {

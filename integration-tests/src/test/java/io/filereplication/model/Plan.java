@@ -20,7 +20,7 @@ import java.util.function.Supplier;
  * testing"). A model follows the steps, so that most of them have an effect.
  */
 final class Plan {
-    private static final int STEPS = 100;
+    static final int STEPS = 100;
     /** The attempts to find a step of one kind that has an effect. */
     private static final int MAX_DRAWS = 20;
     /** {@code shop/d} is a file at times, and a directory at others. */
