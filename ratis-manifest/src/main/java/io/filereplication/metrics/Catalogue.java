@@ -94,27 +94,27 @@ public final class Catalogue {
                     "trash_files",
                     "Deleted and replaced files that this node can restore",
                     "",
-                    r -> r.host().trash().files()),
+                    r -> r.host().trashFiles()),
             gauge(
                     "trash_bytes",
                     "Size of the files in the trash",
                     "Look if the disk is low: 'trash empty' frees this much",
-                    r -> r.host().trash().bytes()),
+                    r -> r.host().trashBytes()),
             gauge(
                     "trash_max_bytes",
                     "Limit of the trash's size; 0 if the trash is off",
                     "",
-                    r -> r.host().trash().maxBytes()),
+                    r -> r.host().trashMaxBytes()),
             fraction(
                     "trash_oldest_age_seconds",
                     "Time since the oldest file in the trash was deleted or replaced; 0 if there is none",
                     "Look if files leave the trash early: deletes can be undone only this far back",
-                    r -> r.host().trash().oldestAgeMillis() / MILLIS_PER_SECOND),
+                    r -> r.host().trashOldestAgeMillis() / MILLIS_PER_SECOND),
             counter(
                     "trash_early_files",
                     "Files that left the trash before their time, because the trash or the disk was full",
                     "Look if it grows: these files cannot be restored on this node",
-                    r -> r.host().trash().earlyFiles()),
+                    r -> r.host().trashEarlyFiles()),
             gauges(
                     "build_info",
                     List.of("version"),

@@ -4,7 +4,6 @@ import io.filereplication.NodeId;
 import io.filereplication.manifest.ManifestStatistics;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
-import io.filereplication.status.NodeStatus;
 import io.filereplication.wire.ProofFailure;
 import java.util.Map;
 
@@ -45,7 +44,15 @@ public record Reading(
             boolean writesFail) {}
 
     /** The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known. */
-    public record Host(String version, long freeBytes, long diskBytes, NodeStatus.Trash trash) {}
+    public record Host(
+            String version,
+            long freeBytes,
+            long diskBytes,
+            long trashFiles,
+            long trashBytes,
+            long trashMaxBytes,
+            long trashOldestAgeMillis,
+            long trashEarlyFiles) {}
 
     /**
      * The readiness of this node, as reported by the puller.

@@ -145,8 +145,16 @@ final class GroupStatus {
     private static Reading.Host hostOf(LocalStatus status) {
         LocalStatus.Space space = status.space();
         String version = LocalStatus.version();
+        var trash = status.trash();
         return new Reading.Host(
-                version.isEmpty() ? "unknown" : version, space.freeBytes(), space.totalBytes(), status.trash());
+                version.isEmpty() ? "unknown" : version,
+                space.freeBytes(),
+                space.totalBytes(),
+                trash.files(),
+                trash.bytes(),
+                trash.maxBytes(),
+                trash.oldestAgeMillis(),
+                trash.earlyFiles());
     }
 
     private static Reading.Readiness readiness(Puller puller) {
