@@ -109,14 +109,14 @@ final class GroupFiles {
         PeerResolver usual = new OriginFirstResolver(self, members, health);
         PeerResolver resolver = settings.resolver().apply(usual);
         // A program's own resolver decides alone, so no relay comes before its peers.
-        PullerPeers.Chain chain = usual.equals(resolver)
-                ? new PullerPeers.Chain(new Routes(self, members, health, context.scheduler()), fetcher)
+        Routes routes = usual.equals(resolver)
+                ? Routes.of(self, members, health, fetcher, context.scheduler())
                 : null;
         puller = context.own(new Puller(
                 pull,
                 manifest,
                 store,
-                new PullerPeers(fetcher, resolver, members, chain),
+                new PullerPeers(fetcher, resolver, members, routes),
                 new PullerHost(
                         raft.writer().opened(),
                         settings.events(),
@@ -141,7 +141,7 @@ final class GroupFiles {
                 health,
                 context.newScheduler("hold", HOLD_WORKERS),
                 fetching.progressTimeout(),
-                chain != null,
+                routes != null,
                 context.newLog());
         if (raft.isBeside()) {
             // The server gets such a group some time after the plugin's start.

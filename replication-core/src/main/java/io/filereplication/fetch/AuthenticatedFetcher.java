@@ -92,7 +92,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
         try (FetchRun run = new FetchRun(peer, transport, sessions, config, incoming, waiting, files)) {
             FetchException end = end(peer, () -> {
-                Routes.Stripes stripes = items.get(0).stripes();
+                Stripes stripes = items.get(0).stripes();
                 if (stripes != null && items.size() == 1) {
                     fetchStriped(peer, files.get(0), stripes, waiting);
                 }
@@ -116,7 +116,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Fetches from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest of the file. */
-    private void fetchStriped(NodeId peer, FileReception file, Routes.Stripes stripes, Waiting waiting)
+    private void fetchStriped(NodeId peer, FileReception file, Stripes stripes, Waiting waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
         long windowBytes = isWide ? stripes.wideWindowBytes() : 2L * RangePlan.MAX_REQUEST_BYTES;

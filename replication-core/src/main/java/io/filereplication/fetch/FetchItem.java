@@ -19,14 +19,14 @@ import org.jspecify.annotations.Nullable;
  * @param cancelled polled at every frame and every 100 ms. When it returns true, the fetch ends with
  *     {@link FetchException.Kind#CANCELLED}
  * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
- *     outcome, except for a checksum mismatch, which is the fault of {@link Routes.Stripes#sender}
+ *     outcome, except for a checksum mismatch, which is the fault of {@link Stripes#sender}
  */
 public record FetchItem(
         FileEntry entry,
         PartialFile destination,
         PrefixHasher hasher,
         BooleanSupplier cancelled,
-        Routes.@Nullable Stripes stripes) {
+        @Nullable Stripes stripes) {
     /** Creates an item that comes from one peer. */
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
         this(entry, destination, hasher, cancelled, null);
@@ -42,7 +42,7 @@ public record FetchItem(
     }
 
     /** Returns a copy with these stripes. */
-    public FetchItem with(Routes.@Nullable Stripes others) {
+    public FetchItem with(@Nullable Stripes others) {
         return new FetchItem(entry, destination, hasher, cancelled, others);
     }
 

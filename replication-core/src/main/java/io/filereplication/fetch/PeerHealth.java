@@ -104,6 +104,11 @@ public final class PeerHealth {
         return until != null && ticker.nanoTime() - until < 0;
     }
 
+    /** Returns true if {@code peer} is {@link Condition#WELL} and has sent no bad bytes of {@code path}. */
+    synchronized boolean isWellFor(NodeId peer, FilePath path) {
+        return condition(peer) == Condition.WELL && !hasBadCopy(peer, path);
+    }
+
     private synchronized void saw(NodeId peer, Condition condition, long nanos) {
         long now = ticker.nanoTime();
         if (condition == Condition.UNREACHABLE && condition(peer) == Condition.RESTING) {

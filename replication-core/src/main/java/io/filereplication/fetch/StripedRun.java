@@ -2,7 +2,7 @@ package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
-import io.filereplication.fetch.Routes.Stripes.Absence;
+import io.filereplication.fetch.Stripes.Absence;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.PacketReader;
@@ -44,7 +44,7 @@ final class StripedRun implements AutoCloseable {
     private final BandwidthLimits<NodeId> incoming;
     private final Waiting waiting;
     private final FileReception file;
-    private final Routes.Stripes stripes;
+    private final Stripes stripes;
     private final long windowBytes;
     private final BiConsumer<NodeId, FetchException> onFailure;
 
@@ -59,7 +59,7 @@ final class StripedRun implements AutoCloseable {
             BandwidthLimits<NodeId> incoming,
             Waiting waiting,
             FileReception file,
-            Routes.Stripes stripes,
+            Stripes stripes,
             long windowBytes,
             BiConsumer<NodeId, FetchException> onFailure) {
         this.transport = transport;

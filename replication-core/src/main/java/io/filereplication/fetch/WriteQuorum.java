@@ -101,7 +101,7 @@ public final class WriteQuorum {
      * @param self this node, which holds the files that it puts
      * @param scheduler its workers wait for the members' responses, up to three workers for each member
      * @param progressTimeout a member that makes no progress for this long no longer counts as a possible holder
-     * @param isRelaying true if the members follow {@link Routes}, so that this node sends a large file once, however many members fetch it
+     * @param isRelaying true if the members follow the {@link Chain}, so that this node sends a large file once, however many members fetch it
      */
     public WriteQuorum(
             NodeId self,
@@ -473,7 +473,7 @@ public final class WriteQuorum {
                 keepsUp = isFull(requests);
                 for (int i = 0; i < requests.size(); i++) {
                     keepsUp &= responses.get(i).state() == HoldAnswer.State.HELD
-                            || Routes.isRelayed(requests.get(i).wanted.file.sizeBytes());
+                            || Chain.isRelayed(requests.get(i).wanted.file.sizeBytes());
                     onResponse(requests.get(i), responses.get(i));
                 }
             }

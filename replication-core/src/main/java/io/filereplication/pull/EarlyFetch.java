@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
@@ -212,7 +213,7 @@ final class EarlyFetch {
     }
 
     private Line lineOf(FileToHold file) {
-        return Routes.isRelayed(file.sizeBytes()) ? large : batches;
+        return Chain.isRelayed(file.sizeBytes()) ? large : batches;
     }
 
     /** Returns the item of a file that is in its line, or null. */
@@ -238,7 +239,7 @@ final class EarlyFetch {
         promise(toHold.stream().filter(this::isVerified).toList(), false);
         List<Item> missing = unanswered(toHold);
         List<Item> small = missing.stream().filter(Item::isSmall).toList();
-        boolean isBatch = Routes.isRelayed(
+        boolean isBatch = Chain.isRelayed(
                 small.stream().mapToLong(item -> item.file.sizeBytes()).sum());
         enqueue(missing.stream().filter(item -> isBatch || !item.isSmall()).toList());
         startWaiting();
@@ -378,7 +379,7 @@ final class EarlyFetch {
         List<Item> batch = new ArrayList<>();
         long bytes = 0;
         for (Item item : line.waiting.values()) {
-            if (bytes >= Routes.BATCH_BYTES || batch.size() >= Protocol.MAX_HELD_FILES) {
+            if (bytes >= Chain.BATCH_BYTES || batch.size() >= Protocol.MAX_HELD_FILES) {
                 break;
             }
             boolean follows = !batch.isEmpty() && item.entry.originNodeId().equals(first.entry.originNodeId());
@@ -417,9 +418,9 @@ final class EarlyFetch {
     }
 
     private void fetchInBackground(List<Item> items) throws InterruptedException {
-        PullerPeers.Chain chain = attemptContext.chain();
-        if (chain != null && items.get(0).isSmall()) {
-            chain.routes().relaysBatch(items.get(0).entry.originNodeId());
+        Routes routes = attemptContext.routes();
+        if (routes != null && items.get(0).isSmall()) {
+            routes.chain().relaysBatch(items.get(0).entry.originNodeId());
         }
         // The pull of a file that got its entry while it waited has verified the bytes.
         promise(items.stream().filter(this::isNewlyRegistered).toList(), false);

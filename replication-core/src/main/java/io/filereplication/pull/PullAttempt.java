@@ -1,5 +1,8 @@
 package io.filereplication.pull;
 
+import io.filereplication.fetch.Stripes;
+import io.filereplication.fetch.Races;
+import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
@@ -71,7 +74,7 @@ final class PullAttempt {
             ManifestView manifest,
             LocalFiles files,
             Fetcher fetcher,
-            PullerPeers.@Nullable Chain chain,
+            @Nullable Routes routes,
             Predicate<FileEntry> isNeeded,
             Counters counters,
             Scheduler scheduler,
@@ -96,7 +99,7 @@ final class PullAttempt {
     private @Nullable ResumableFile file;
     private @Nullable Arrival arrival;
     /** The peers that share the current fetch; null if it has one peer. */
-    private Routes.@Nullable Stripes stripes;
+    private @Nullable Stripes stripes;
 
     private @Nullable PrefixDigests digests;
     private @Nullable Verdict verdict;
@@ -106,15 +109,15 @@ final class PullAttempt {
      * Creates an attempt.
      *
      * @param candidates in order of preference. Peers that sent bad bytes of this version are moved to the end
-     * @param isRelayed true if {@link Routes} sends the file, or its batch, along the chain
+     * @param isRelayed true if the file, or its batch, comes along the {@link Chain}
      */
     PullAttempt(Context context, Pull pull, List<NodeId> candidates, boolean isRelayed) {
         this.context = context;
         this.pull = pull;
         this.entry = pull.entry;
-        PullerPeers.Chain chain = context.chain();
-        this.relaying = chain != null && isRelayed
-                ? new Relaying(chain, context.scheduler(), context.threads(), entry, candidates)
+        Routes routes = context.routes();
+        this.relaying = routes != null && isRelayed
+                ? new Relaying(routes, context.scheduler(), context.threads(), entry, candidates)
                 : null;
         this.peers = badBytesLast(pull, relaying == null ? candidates : relaying.peers());
     }
@@ -170,9 +173,9 @@ final class PullAttempt {
     }
 
     private void offerToLaterMembers(PartialFile partial) {
-        PullerPeers.Chain chain = context.chain();
-        if (chain != null && relaying != null) {
-            arrival = partial.relay(peer -> chain.routes().feeds(peer, entry.originNodeId()));
+        Routes routes = context.routes();
+        if (routes != null && relaying != null) {
+            arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
     }
 
@@ -277,7 +280,7 @@ final class PullAttempt {
                 .orElse(null);
     }
 
-    private FetchItem item(NodeId peer, Routes.@Nullable Leg leg) {
+    private FetchItem item(NodeId peer, Races.@Nullable Leg leg) {
         if (leg == null) {
             stripes = stripes(peer);
             return file().item(bytes -> count(sender(peer), bytes), () -> pull.cancelled)
@@ -302,14 +305,14 @@ final class PullAttempt {
     }
 
     /** After a failure, one peer at a time sends the file, so that a second failure has one cause. */
-    private Routes.@Nullable Stripes stripes(NodeId peer) {
-        PullerPeers.Chain chain = context.chain();
-        if (chain == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
+    private @Nullable Stripes stripes(NodeId peer) {
+        Routes routes = context.routes();
+        if (routes == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
             return null;
         }
-        List<NodeId> others = new ArrayList<>(chain.routes().well(peers, entry));
+        List<NodeId> others = new ArrayList<>(routes.leastBusy().well(peers, entry));
         others.removeAll(pull.sentBadBytes);
-        return Routes.Stripes.of(
+        return Stripes.of(
                 peer, others, entry.sizeBytes() - file().partial().length());
     }
 

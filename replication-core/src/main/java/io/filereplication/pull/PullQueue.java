@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
@@ -298,7 +299,7 @@ final class PullQueue {
         List<Pull> batch = new ArrayList<>();
         long newBytes = 0;
         for (Pull pull : small.toFetch.values()) {
-            if (batch.size() >= maxFiles || newBytes >= Routes.BATCH_BYTES) {
+            if (batch.size() >= maxFiles || newBytes >= Chain.BATCH_BYTES) {
                 break;
             }
             // Skip pulls that start at another peer: the worker would only put them back.

@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.fetch.Routes;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
@@ -118,15 +119,15 @@ final class PullWorker {
         if (pulls.isEmpty()) {
             return;
         }
-        PullerPeers.Chain chain = peers.chain();
+        Routes routes = peers.routes();
         NodeId borrowed = null;
         try {
             wake(); // there may be more than this worker has taken
             wakeups.resumeScan();
             long changesBefore = memberChanges.get();
             List<NodeId> ofFirst = candidates(pulls.get(0).entry);
-            if (chain != null && pulls.get(0).isCatchingUp()) {
-                borrowed = chain.routes().borrow(ofFirst, pulls.get(0).entry);
+            if (routes != null && pulls.get(0).isCatchingUp()) {
+                borrowed = routes.leastBusy().borrow(ofFirst, pulls.get(0).entry);
             }
             Deque<PullAttempt> attempts = attemptsAtOnePeer(pulls, ofFirst, borrowed);
             boolean hasNoPeer = attempts.getFirst().peer() == null;
@@ -137,8 +138,8 @@ final class PullWorker {
                 checkMembersSoon();
             }
         } finally {
-            if (chain != null && borrowed != null) {
-                chain.routes().giveBack(borrowed);
+            if (routes != null && borrowed != null) {
+                routes.leastBusy().giveBack(borrowed);
             }
             queue.workerDone(pulls);
             wake();
@@ -152,14 +153,14 @@ final class PullWorker {
     private Deque<PullAttempt> attemptsAtOnePeer(List<Pull> pulls, List<NodeId> ofFirst, @Nullable NodeId borrowed) {
         Deque<PullAttempt> attempts = new ArrayDeque<>(pulls.size());
         List<Pull> others = new ArrayList<>();
-        PullerPeers.Chain chain = peers.chain();
+        Routes routes = peers.routes();
         for (Pull pull : pulls) {
             List<NodeId> candidates = attempts.isEmpty() ? ofFirst : candidates(pull.entry);
             if (borrowed != null && pull.isCatchingUp()) {
                 candidates = beginningWith(borrowed, candidates);
             }
             boolean isRelayed =
-                    chain != null && !pull.isCatchingUp() && chain.routes().beginsRelayed(pull.entry);
+                    routes != null && !pull.isCatchingUp() && routes.chain().beginsRelayed(pull.entry);
             PullAttempt attempt = new PullAttempt(attemptContext, pull, candidates, isRelayed);
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.getFirst().peer())) {

@@ -114,7 +114,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 reconciler,
                 wakeups);
         PullAttempt.Context attemptContext = new PullAttempt.Context(
-                manifest, files, peers.fetcher(), peers.chain(), queue::isNeeded, counters, scheduler, threads, log);
+                manifest, files, peers.fetcher(), peers.routes(), queue::isNeeded, counters, scheduler, threads, log);
         worker = new PullWorker(
                 config,
                 files,

@@ -14,16 +14,13 @@ import org.jspecify.annotations.Nullable;
  * @param fetcher exchanges bytes with one peer, and reports the peer's health to the resolver
  * @param resolver the peers to fetch from, best first
  * @param membership the members. A file is unavailable if none of them has it
- * @param chain chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
+ * @param routes chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
  */
 public record PullerPeers(
         Fetcher fetcher,
         PeerResolver resolver,
         Membership membership,
-        @Nullable Chain chain) {
-    /** The policy, and the means to probe peers for it. */
-    public record Chain(Routes routes, PeerProbe probes) {}
-
+        @Nullable Routes routes) {
     /** Creates peers that are tried in the order of {@code resolver} alone. */
     public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
         this(fetcher, resolver, membership, null);

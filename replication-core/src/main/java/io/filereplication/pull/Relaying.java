@@ -1,5 +1,7 @@
 package io.filereplication.pull;
 
+import io.filereplication.fetch.Races;
+import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.fetch.PeerProbe;
@@ -13,7 +15,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The way of one attempt along the chain of its file. Carries out the decisions of {@link Routes}: waits for a relay to begin, and probes
+ * Tracks which relay an attempt fetches from. Carries out the decisions of {@link Chain} and {@link Races}: waits for a relay to begin, and probes
  * other members on a second worker while the attempt fetches. The attempts of a batch share one {@link Review} and one pause.
  *
  * <p>Used by the thread of the attempt.
@@ -21,7 +23,8 @@ import org.jspecify.annotations.Nullable;
 final class Relaying {
     private static final Backoff POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
 
-    private final Routes routes;
+    private final Chain chain;
+    private final Races races;
     private final PeerProbe probes;
     private final Scheduler scheduler;
     private final ActiveThreads threads;
@@ -31,18 +34,19 @@ final class Relaying {
     private List<NodeId> relays = List.of();
     private long begunNanos;
     private Duration pause = Duration.ZERO;
-    private Routes.@Nullable Leg leg;
+    private Races.@Nullable Leg leg;
     private int legs;
 
     /** {@code candidates} are the peers to try after the relays. */
     Relaying(
-            PullerPeers.Chain chain,
+            Routes routes,
             Scheduler scheduler,
             ActiveThreads threads,
             FileEntry entry,
             List<NodeId> candidates) {
-        this.routes = chain.routes();
-        this.probes = chain.probes();
+        this.chain = routes.chain();
+        this.races = routes.races();
+        this.probes = routes.probes();
         this.scheduler = scheduler;
         this.threads = threads;
         this.entry = entry;
@@ -51,7 +55,7 @@ final class Relaying {
 
     /** The peers to try now, in order. */
     List<NodeId> peers() {
-        relays = routes.relays(entry);
+        relays = chain.relays(entry);
         Set<NodeId> peers = new LinkedHashSet<>(relays);
         peers.addAll(candidates);
         return List.copyOf(peers);
@@ -67,9 +71,9 @@ final class Relaying {
         if (!isRelay(peer)) {
             return false;
         }
-        if (scheduler.nanoTime() - begunNanos >= routes.grace(peer, begunNanos).toNanos()) {
+        if (scheduler.nanoTime() - begunNanos >= chain.grace(peer, begunNanos).toNanos()) {
             if (peer.equals(relays.get(0))) {
-                routes.didNotBegin(peer);
+                chain.didNotBegin(peer);
             }
             return false;
         }
@@ -84,11 +88,11 @@ final class Relaying {
 
     /** Begins to review a fetch from {@code source}. Close the result when the fetch has ended. */
     Review review(NodeId source, long position) {
-        return new Review(routes.begin(entry, source, position, legs));
+        return new Review(races.begin(entry, source, position, legs));
     }
 
     /** Records that the attempt takes part in the fetch of {@code review}. */
-    Routes.Leg join(Review review) {
+    Races.Leg join(Review review) {
         if (leg == null) {
             begunNanos = scheduler.nanoTime();
         }
@@ -109,10 +113,10 @@ final class Relaying {
 
     /** Reviews one leg periodically. */
     final class Review implements AutoCloseable {
-        private final Routes.Leg leg;
+        private final Races.Leg leg;
         private volatile Scheduler.Cancellable timer;
 
-        private Review(Routes.Leg leg) {
+        private Review(Races.Leg leg) {
             this.leg = leg;
             this.timer = after(leg.untilFirstReview());
         }
@@ -122,7 +126,7 @@ final class Relaying {
         }
 
         private void run() throws InterruptedException {
-            Routes.Probe probe = leg.review();
+            Races.Probe probe = leg.review();
             while (probe != null) {
                 boolean wasSent = false;
                 try {
@@ -133,7 +137,7 @@ final class Relaying {
                 }
             }
             if (!leg.isOver()) {
-                timer = after(Routes.REVIEW_INTERVAL);
+                timer = after(Races.REVIEW_INTERVAL);
             }
         }
 

@@ -1,5 +1,6 @@
 package io.filereplication.snapshot;
 
+import io.filereplication.fetch.Stripes;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
@@ -277,7 +278,7 @@ final class Attempt {
                     return false;
                 }
                 try {
-                    Routes.Stripes stripes = isFirst ? stripes(peer, open) : null;
+                    Stripes stripes = isFirst ? stripes(peer, open) : null;
                     isFirst = false;
                     exchange(peer, open, stripes);
                     if (stripes != null && !stripes.sender().equals(peer)) {
@@ -340,7 +341,7 @@ final class Attempt {
     }
 
     /** The members that share one large file with {@code peer}; null if it sends alone. */
-    private Routes.@Nullable Stripes stripes(NodeId peer, List<ResumableFile> open) {
+    private @Nullable Stripes stripes(NodeId peer, List<ResumableFile> open) {
         if (open.size() > 1) {
             return null;
         }
@@ -351,11 +352,11 @@ final class Attempt {
                     .filter(other ->
                             offers.getOrDefault(other, List.of()).contains(offer) && !reasons.containsKey(other))
                     .toList();
-            return Routes.Stripes.of(peer, others, partial.entry().sizeBytes() - partial.length());
+            return Stripes.of(peer, others, partial.entry().sizeBytes() - partial.length());
         }
     }
 
-    private void exchange(NodeId peer, List<ResumableFile> open, Routes.@Nullable Stripes stripes)
+    private void exchange(NodeId peer, List<ResumableFile> open, @Nullable Stripes stripes)
             throws StorageException, InterruptedException {
         List<FetchItem> wanted = new ArrayList<>();
         for (ResumableFile arriving : open) {

@@ -9,8 +9,8 @@ import io.filereplication.Lsn;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
-import io.filereplication.fetch.Routes.Leg;
-import io.filereplication.fetch.Routes.Probe;
+import io.filereplication.fetch.Races.Leg;
+import io.filereplication.fetch.Races.Probe;
 import io.filereplication.loopback.SteppedScheduler;
 import java.time.Duration;
 import java.time.Instant;
@@ -47,21 +47,21 @@ final class RoutesTest {
 
     @Test
     void theChainBeginsAtTheOriginAndEndsWithTheListeners() {
-        assertThat(routesOf("n4").relays(putBy("n3"))).isEmpty();
-        assertThat(routesOf("n2").relays(putBy("n3"))).isEqualTo(ids("n1 n5 n4"));
-        assertThat(routesOf("a1").relays(putBy("n3"))).isEqualTo(ids("z1 n2 n1 n5 n4"));
-        assertThat(routesOf("a1").relays(putBy("z1"))).isEqualTo(ids("n5 n4 n3 n2 n1"));
+        assertThat(routesOf("n4").chain().relays(putBy("n3"))).isEmpty();
+        assertThat(routesOf("n2").chain().relays(putBy("n3"))).isEqualTo(ids("n1 n5 n4"));
+        assertThat(routesOf("a1").chain().relays(putBy("n3"))).isEqualTo(ids("z1 n2 n1 n5 n4"));
+        assertThat(routesOf("a1").chain().relays(putBy("z1"))).isEqualTo(ids("n5 n4 n3 n2 n1"));
     }
 
     @Test
     void aMemberFeedsExactlyThoseThatMayAskIt() {
         for (NodeId origin : GROUP.members()) {
             for (NodeId one : GROUP.members()) {
-                List<NodeId> relays = routesOf(one.value()).relays(putBy(origin.value()));
+                List<NodeId> relays = routesOf(one.value()).chain().relays(putBy(origin.value()));
                 for (NodeId other : GROUP.members()) {
                     boolean isBefore = relays.contains(other) || (other.equals(origin) && !one.equals(origin));
-                    assertThat(routesOf(other.value()).feeds(one, origin)).isEqualTo(isBefore);
-                    assertThat(isBefore && routesOf(one.value()).feeds(other, origin))
+                    assertThat(routesOf(other.value()).chain().feeds(one, origin)).isEqualTo(isBefore);
+                    assertThat(isBefore && routesOf(one.value()).chain().feeds(other, origin))
                             .isFalse();
                 }
             }
@@ -73,51 +73,51 @@ final class RoutesTest {
         health.failed(id("n4"));
         health.sentBadBytes(id("n2"), file.path());
 
-        assertThat(routes.relays(file)).isEqualTo(ids("n3"));
+        assertThat(routes.chain().relays(file)).isEqualTo(ids("n3"));
     }
 
     @Test
     void aRelayThatDidNotBeginGetsLittleTimeForAWhile() {
-        Duration usual = routes.grace(id("n4"), time.nanoTime());
-        routes.didNotBegin(id("n4"));
-        assertThat(routes.grace(id("n4"), time.nanoTime())).isLessThan(usual.dividedBy(10));
+        Duration usual = routes.chain().grace(id("n4"), time.nanoTime());
+        routes.chain().didNotBegin(id("n4"));
+        assertThat(routes.chain().grace(id("n4"), time.nanoTime())).isLessThan(usual.dividedBy(10));
 
         time.advance(Duration.ofMinutes(2));
-        assertThat(routes.grace(id("n4"), time.nanoTime())).isEqualTo(usual);
+        assertThat(routes.chain().grace(id("n4"), time.nanoTime())).isEqualTo(usual);
     }
 
     @Test
     void aRelayThatSendsOtherFilesGetsMoreTimeUpToALimit() {
         long begun = time.nanoTime();
-        Leg other = routes.begin(file, id("n4"), 0, 0);
+        Leg other = routes.races().begin(file, id("n4"), 0, 0);
         time.advance(Duration.ofSeconds(3));
         other.received(MIB);
-        assertThat(routes.grace(id("n4"), begun)).hasSeconds(4);
+        assertThat(routes.chain().grace(id("n4"), begun)).hasSeconds(4);
 
         time.advance(Duration.ofSeconds(30));
         other.received(MIB);
-        assertThat(routes.grace(id("n4"), begun)).hasSeconds(10);
+        assertThat(routes.chain().grace(id("n4"), begun)).hasSeconds(10);
     }
 
     @Test
     void aFewSmallFilesTakeTheChainOnlyBehindABatchOfTheirOrigin() {
-        assertThat(routes.beginsRelayed(putBy("n1", MIB + 1))).isTrue();
-        assertThat(routes.beginsRelayed(putBy("n1", MIB))).isFalse();
+        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB + 1))).isTrue();
+        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB))).isFalse();
 
-        assertThat(routes.beginsRelayed(putBy("n1", MIB))).isTrue();
-        assertThat(routes.beginsRelayed(putBy("n1", 10))).isTrue();
-        assertThat(routes.beginsRelayed(putBy("n2", 10))).isFalse();
+        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB))).isTrue();
+        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isTrue();
+        assertThat(routes.chain().beginsRelayed(putBy("n2", 10))).isFalse();
         time.advance(Duration.ofSeconds(2));
-        assertThat(routes.beginsRelayed(putBy("n1", 10))).isFalse();
+        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isFalse();
 
-        routes.relaysBatch(id("n1"));
-        assertThat(routes.beginsRelayed(putBy("n1", 10))).isTrue();
+        routes.chain().relaysBatch(id("n1"));
+        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isTrue();
     }
 
     @Test
     void aRelayThatLosesARaceIsPassedOverByAllItsTransfers() {
         Leg leg = withoutFirstChunk("n4");
-        Leg other = routes.begin(file, id("n4"), 0, 0);
+        Leg other = routes.races().begin(file, id("n4"), 0, 0);
 
         assertThat(review(leg, 0))
                 .containsExactly(
@@ -125,26 +125,26 @@ final class RoutesTest {
                         new Probe(id("n3"), file, 2 * MIB, 2 * MIB),
                         new Probe(id("n3"), file, 2 * MIB, 2 * MIB));
         assertThat(List.of(leg, other)).allMatch(Leg::hasBetterSource);
-        assertThat(routes.relays(file)).isEqualTo(ids("n3 n2"));
+        assertThat(routes.chain().relays(file)).isEqualTo(ids("n3 n2"));
     }
 
     @Test
     void aRaceForATinyFileUsesTheLargestFileThatTheRelayHasSent() {
         FileEntry tiny = putBy("n1", 100);
-        assertThat(review(routes.begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
+        assertThat(review(routes.races().begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
         FileEntry larger = putBy("n1", MIB);
-        Leg earlier = routes.begin(larger, id("n4"), 0, 0);
+        Leg earlier = routes.races().begin(larger, id("n4"), 0, 0);
         earlier.received(MIB);
         earlier.end();
 
-        Leg leg = routes.begin(tiny, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(tiny, id("n4"), 0, 0);
         assertThat(review(leg, 0)).hasSize(5).endsWith(new Probe(id("n3"), larger, 0, MIB));
         assertThat(leg.hasBetterSource()).isTrue();
     }
 
     @Test
     void aRelayThatKeepsUpStaysAndIsRacedLessOften() {
-        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
         List<Integer> races = new ArrayList<>();
         for (int second = 1; second <= 50; second++) {
             leg.received(10 * MIB);
@@ -159,7 +159,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatStallsIsRacedAtTheNextReview() {
-        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
         leg.received(10 * MIB);
         review(leg, 2 * MIB);
 
@@ -169,13 +169,13 @@ final class RoutesTest {
 
     @Test
     void aRelayThatHasBecomeSlowBetweenTwoFilesIsRacedAtTheNextReview() {
-        Leg earlier = routes.begin(file, id("n4"), 0, 0);
+        Leg earlier = routes.races().begin(file, id("n4"), 0, 0);
         earlier.received(10 * MIB);
         review(earlier, 2 * MIB);
         earlier.end();
         time.advance(Duration.ofSeconds(1));
 
-        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
         leg.received(MIB);
         review(leg, 0);
         assertThat(leg.hasBetterSource()).isTrue();
@@ -183,7 +183,7 @@ final class RoutesTest {
 
     @Test
     void theLastChunkOfALargeFileIsRacedOnlyIfItsRelayStalls() {
-        Leg leg = routes.begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
+        Leg leg = routes.races().begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
         leg.received(10 * MIB);
         assertThat(review(leg, 0)).isEmpty();
 
@@ -193,7 +193,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatSlowsDownLateInABatchIsRaced() {
-        Leg leg = routes.begin(putBy("n1", MIB), id("n4"), 0, 0);
+        Leg leg = routes.races().begin(putBy("n1", MIB), id("n4"), 0, 0);
         leg.received(5 * MIB);
 
         review(leg, 0);
@@ -213,12 +213,12 @@ final class RoutesTest {
     void theBytesOfEarlierShortLegsShowThatARelayIsLimitedByProcessors() {
         assertThat(List.of(shortLeg(150 * MIB), shortLeg(150 * MIB))).containsExactly(1_000L, 600L);
 
-        assertThat(routes.begin(file, id("n4"), 0, 0).review()).isNull();
+        assertThat(routes.races().begin(file, id("n4"), 0, 0).review()).isNull();
     }
 
     /** Runs a leg of 400 ms, and returns the milliseconds from its beginning until its first review was due. */
     private long shortLeg(long bytes) {
-        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
         long dueMillis = leg.untilFirstReview().toMillis();
         time.advance(Duration.ofMillis(400));
         leg.received(bytes);
@@ -228,7 +228,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatIsLimitedByProcessorsIsNotRaced() {
-        Leg leg = routes.begin(file, id("n4"), 0, 0);
+        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
 
         assertThat(review(leg, 0)).isEmpty();
@@ -246,13 +246,13 @@ final class RoutesTest {
         assertThat(rivals).isEqualTo(ids("n3 n3 n3 n3 n3 n2 n3 n3 n3 n3 n3 n3 n3"));
 
         assertThat(review(leg, 0)).allMatch(probe -> probe.peer().equals(id("n1")));
-        assertThat(routes.relays(file)).isEmpty();
+        assertThat(routes.chain().relays(file)).isEmpty();
     }
 
     @Test
     void aTransferReturnsToANearerRelayThatHasCaughtUp() {
         review(withoutFirstChunk("n4"), 0);
-        Leg leg = routes.begin(file, id("n3"), 19 * MIB, 1);
+        Leg leg = routes.races().begin(file, id("n3"), 19 * MIB, 1);
         leg.received(MIB);
         assertThat(review(leg, 2 * MIB)).noneMatch(probe -> probe.peer().equals(id("n4")));
 
@@ -265,11 +265,11 @@ final class RoutesTest {
     void workersThatCatchUpAvoidBusyAndFailedPeers() {
         List<NodeId> candidates = ids("n1 n2 n3 n4");
         health.failed(id("n4"));
-        assertThat(routes.borrow(candidates, file)).isEqualTo(id("n1"));
+        assertThat(routes.leastBusy().borrow(candidates, file)).isEqualTo(id("n1"));
 
         for (NodeId next : ids("n2 n3 n2 n3")) {
-            assertThat(routes.borrow(candidates, file)).isEqualTo(next);
-            routes.giveBack(next);
+            assertThat(routes.leastBusy().borrow(candidates, file)).isEqualTo(next);
+            routes.leastBusy().giveBack(next);
         }
     }
 
@@ -278,10 +278,10 @@ final class RoutesTest {
         List<NodeId> candidates = ids("n1 n2");
         health.lackedFile(id("n1"));
         health.responded(id("n1"));
-        assertThat(routes.well(candidates, file)).containsExactly(id("n2"));
+        assertThat(routes.leastBusy().well(candidates, file)).containsExactly(id("n2"));
 
         time.advance(Duration.ofSeconds(1));
-        assertThat(routes.well(candidates, file)).isEqualTo(candidates);
+        assertThat(routes.leastBusy().well(candidates, file)).isEqualTo(candidates);
     }
 
     @Test
@@ -290,14 +290,14 @@ final class RoutesTest {
             List<NodeId> all =
                     IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
 
-            assertThat(Routes.Stripes.of(all.get(0), all, 1_000 * MIB).wideWindowBytes())
+            assertThat(Stripes.of(all.get(0), all, 1_000 * MIB).wideWindowBytes())
                     .isEqualTo(mib * MIB);
         });
     }
 
     /** Returns a leg whose relay has used up the time for its first chunk. */
     private Leg withoutFirstChunk(String relay) {
-        Leg leg = routes.begin(file, id(relay), 0, 0);
+        Leg leg = routes.races().begin(file, id(relay), 0, 0);
         Probe withoutRace = new Probe(id("n3"), file, 4 * MIB, 0);
         assertThat(review(leg, 0)).containsExactly(withoutRace);
         assertThat(review(leg, 0)).containsExactly(withoutRace);
@@ -307,7 +307,7 @@ final class RoutesTest {
 
     /** Runs the next review, in which each probe is answered. The source sends {@code bytes} during each probe that has data. */
     private List<Probe> review(Leg leg, long bytes) {
-        time.advance(Routes.REVIEW_INTERVAL);
+        time.advance(Races.REVIEW_INTERVAL);
         List<Probe> probes = new ArrayList<>();
         for (@Nullable Probe probe = leg.review(); probe != null; probe = leg.probed(probe, true)) {
             probes.add(probe);
@@ -317,7 +317,7 @@ final class RoutesTest {
     }
 
     private Routes routesOf(String self) {
-        return new Routes(id(self), GROUP, health, time);
+        return Routes.of(id(self), GROUP, health, (peer, entry, offset, length, isDecided) -> false, time);
     }
 
     private static FileEntry putBy(String origin) {

@@ -66,7 +66,7 @@ final class StripedFetchTest extends FetchFixture {
     @Test
     void theFirstPeerSendsTheRestInAnOrdinaryFetchIfTheOthersLackTheFile() throws Exception {
         FetchItem item = item(peer.hold("rare", 2, content), content, 0)
-                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+                .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
         List<Long> ahead = new ArrayList<>();
         network.onAnswer(packets -> {
             ahead.add(sentBy(peer) - item.offset());
@@ -103,7 +103,7 @@ final class StripedFetchTest extends FetchFixture {
                         packet.bytes().length > MIB ? Duration.ofMillis(50).toNanos() : 0))
                 .toList());
 
-        assertWhole(item(entry, content, 0).with(Routes.Stripes.of(PEER, List.of(second.id), content.length)));
+        assertWhole(item(entry, content, 0).with(Stripes.of(PEER, List.of(second.id), content.length)));
         assertThat(Duration.ofNanos(requestNanos.get(1) - requestNanos.get(0))).isEqualTo(Duration.ofMillis(10));
     }
 
@@ -124,7 +124,7 @@ final class StripedFetchTest extends FetchFixture {
         silenceAllButTheFirstPeer();
         FetchItem plain = item(entry, content, 0);
         FetchItem item = new FetchItem(entry, plain.destination(), plain.hasher(), () -> plain.offset() > 0)
-                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+                .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
 
         assertFailed(fetch(item), FetchException.Kind.CANCELLED, MIB);
         assertThat(network.unread()).isZero();
@@ -187,7 +187,7 @@ final class StripedFetchTest extends FetchFixture {
     @Test
     void aWrongPartialFileIsBlamedOnNobody() throws Exception {
         FetchItem item = item(entry, SampleFiles.content(2, content.length), 2 * MIB)
-                .with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+                .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
 
         assertFailed(fetch(item), FetchException.Kind.BAD_OFFSET, 0);
         assertThat(List.of(PEER, second.id, third.id)).noneMatch(id -> health.hasBadCopy(id, entry.path()));
@@ -195,7 +195,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     void aPeerThatIsTwiceAsFastGetsTwiceAsMuch() {
-        Routes.Stripes stripes = Objects.requireNonNull(Routes.Stripes.of(PEER, List.of(second.id), 100 * MIB));
+        Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0))).containsExactly(PEER, second.id);
         stripes.arrived(PEER, MIB, 200_000_000);
         stripes.arrived(second.id, MIB, 100_000_000);
@@ -210,8 +210,8 @@ final class StripedFetchTest extends FetchFixture {
     @Test
     void aRangeGoesToThePeerThatIsNearlyDoneAndNotToOneThatHasJustBegunOrIsLate() {
         long rangeNanos = 100_000_000;
-        Routes.Stripes stripes =
-                Objects.requireNonNull(Routes.Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
+        Stripes stripes =
+                Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0), stripes.assign(MIB, 0)))
                 .containsExactly(PEER, second.id, third.id);
         stripes.begins(PEER, 2 * rangeNanos);
@@ -244,7 +244,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     private FetchItem striped(int here) {
-        return item(entry, content, here).with(Routes.Stripes.of(PEER, List.of(second.id, third.id), content.length));
+        return item(entry, content, here).with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
     }
 
     private void assertWhole(FetchItem item) throws InterruptedException {

@@ -290,7 +290,7 @@ final class Life {
                 watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
                 members,
                 world.variant().relays(node)
-                        ? new PullerPeers.Chain(new Routes(node.id(), members, health, scheduler), real)
+                        ? Routes.of(node.id(), members, health, real, scheduler)
                         : null);
         PullerHost host = new PullerHost(
                 world.variant().opened(apply.opened()),

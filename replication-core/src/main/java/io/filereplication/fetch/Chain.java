@@ -1,0 +1,208 @@
+package io.filereplication.fetch;
+
+import io.filereplication.FileEntry;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalDouble;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The order in which a new file passes through the members, so that its origin sends it only once.
+ *
+ * <p>Each member relays the file while it arrives. The chain begins at the origin. The voters follow,
+ * and then the listeners, each in the circular order of their ids. A member waits only for members before it, so members that agree on the
+ * origin and the configuration never wait in a circle. Otherwise the relay's timeout ends the wait.
+ *
+ * <pre>
+ *   n3 puts a file:   n3 -> n4 -> n5 -> n1 -> n2 -> listeners
+ *   n5 is slow:       n3 -> n4 -> n1 -> n2 -> listeners
+ *                            +--> n5
+ * </pre>
+ *
+ * <p>Small files take the chain in batches. A few small files come straight from their origin, because a hop would only delay them.
+ *
+ * <p>A relay that fails is passed over at once, and a slow one when it has lost one of the {@link Races}.
+ *
+ * <p>Thread-safe. Has no I/O and no threads.
+ */
+public final class Chain {
+    private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
+    private static final long SECOND = Duration.ofSeconds(1).toNanos();
+    /** The members learn of a file at slightly different times, so a relay gets this long to begin. */
+    private static final Duration GRACE = Duration.ofSeconds(1);
+    /** The same for a relay that recently did not begin, for example because of its filter or its build. */
+    private static final Duration SHORT_GRACE = Duration.ofMillis(50);
+    /** A relay that sends other files may have this one in its queue, so it gets up to this long. */
+    private static final Duration MAX_GRACE = Duration.ofSeconds(10);
+    /** The files of a batch are registered a few at a time, so registered small files follow their batch for this long. */
+    private static final long BATCH_MEMORY = 2 * SECOND;
+    /** Processors limit the transfer of such files, not links. So they begin no batch. */
+    static final long TINY_BYTES = 8 << 10;
+    /** Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over each hop. */
+    public static final long BATCH_BYTES = 2 * CHUNK;
+
+    /** A slow relay is passed over for this long, and each further time for twice as long. */
+    private static final long FIRST_PAUSE = 4 * SECOND;
+    /** The longest time for which a finding about a relay lasts. */
+    private static final long MEMORY = 64 * SECOND;
+
+    private final NodeId self;
+    private final Membership membership;
+    private final PeerHealth health;
+    private final Ticker ticker;
+    private final Map<NodeId, Link> links = new HashMap<>();
+
+    Chain(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
+        this.self = self;
+        this.membership = membership;
+        this.health = health;
+        this.ticker = ticker;
+    }
+
+    /** The findings about one peer. All files share them, because they share the peer's link. */
+    private static final class Link {
+        /** When the peer last sent bytes of a relayed file. */
+        long sentNanos;
+
+        /** Until this time, the registered small files of which the peer is the origin belong to a batch. */
+        long batchUntil;
+        /** The bytes of those files in the period that ends at {@link #countUntil}. */
+        long countedBytes;
+
+        long countUntil;
+
+        long slowUntil;
+        /** How long the peer was last passed over; 0 if never. */
+        long slowFor;
+
+        long absentUntil;
+
+        Link(long now) {
+            sentNanos = now;
+            batchUntil = now;
+            countUntil = now;
+            slowUntil = now;
+            absentUntil = now;
+        }
+    }
+
+    private Link link(NodeId peer) {
+        if (!links.containsKey(peer)) {
+            links.keySet().retainAll(membership.members());
+        }
+        return links.computeIfAbsent(peer, unknown -> new Link(ticker.nanoTime()));
+    }
+
+    private boolean isFuture(long nanos) {
+        return nanos - ticker.nanoTime() > 0;
+    }
+
+    /** Returns true if members relay a file, or a batch of small files, of this size. */
+    public static boolean isRelayed(long sizeBytes) {
+        return sizeBytes > Fetcher.SMALL_FILE_BYTES;
+    }
+
+    /** Records that a batch of small files of {@code origin} is on its way along the chain. */
+    public synchronized void relaysBatch(NodeId origin) {
+        link(origin).batchUntil = ticker.nanoTime() + BATCH_MEMORY;
+    }
+
+    /**
+     * Records that this node pulls a file that was just registered, and returns true if the file comes along the chain. The small files of one
+     * origin are a batch when they follow each other quickly.
+     */
+    public synchronized boolean beginsRelayed(FileEntry entry) {
+        if (isRelayed(entry.sizeBytes())) {
+            return true;
+        }
+        Link link = link(entry.originNodeId());
+        if (!isFuture(link.countUntil)) {
+            link.countUntil = ticker.nanoTime() + BATCH_MEMORY;
+            link.countedBytes = 0;
+        }
+        link.countedBytes += entry.sizeBytes() > TINY_BYTES ? entry.sizeBytes() : 0;
+        if (isRelayed(link.countedBytes)) {
+            relaysBatch(entry.originNodeId());
+        }
+        return isFuture(link.batchUntil);
+    }
+
+    /** The order of the members in the chain of {@code origin}. */
+    Comparator<NodeId> orderFrom(NodeId origin) {
+        Set<NodeId> voters = membership.voters();
+        return Comparator.comparing((NodeId member) -> !member.equals(origin))
+                .thenComparing(member -> !voters.contains(member))
+                .thenComparing(member -> member.compareTo(origin) < 0)
+                .thenComparing(Comparator.naturalOrder());
+    }
+
+    /** Returns true if {@code peer} comes after this node in the chain of {@code origin}, and so may wait for this node. */
+    public boolean feeds(NodeId peer, NodeId origin) {
+        return orderFrom(origin).compare(self, peer) < 0;
+    }
+
+    /** The usable members between the origin of {@code entry} and this node, the nearest first. */
+    public synchronized List<NodeId> relays(FileEntry entry) {
+        NodeId origin = entry.originNodeId();
+        Comparator<NodeId> chain = orderFrom(origin);
+        return membership.members().stream()
+                .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0)
+                .filter(peer -> health.isWellFor(peer, entry.path()) && !isFuture(link(peer).slowUntil))
+                .sorted(chain.reversed())
+                .toList();
+    }
+
+    /** How long after {@code begunNanos}, the start of a transfer, {@code relay} may still lack the file. */
+    public synchronized Duration grace(NodeId relay, long begunNanos) {
+        Link link = link(relay);
+        if (isFuture(link.absentUntil)) {
+            return SHORT_GRACE;
+        }
+        Duration grace = GRACE.plusNanos(Math.max(0, link.sentNanos - begunNanos));
+        return grace.compareTo(MAX_GRACE) < 0 ? grace : MAX_GRACE;
+    }
+
+    /** Records that {@code relay} lacked a file after its {@link #grace}. */
+    public synchronized void didNotBegin(NodeId relay) {
+        Link link = link(relay);
+        if (!isFuture(link.absentUntil)) {
+            link.absentUntil = ticker.nanoTime() + MEMORY;
+        }
+    }
+
+    /** Returns true if this node may fetch the file from its origin. */
+    boolean isOriginUsable(FileEntry entry) {
+        NodeId origin = entry.originNodeId();
+        return !origin.equals(self) && membership.members().contains(origin) && health.isWellFor(origin, entry.path());
+    }
+
+    /** Records that {@code source} has just sent bytes of a relayed file. */
+    synchronized void sent(NodeId source) {
+        link(source).sentNanos = ticker.nanoTime();
+    }
+
+    /** The time at which {@code source} last sent bytes of a relayed file. */
+    synchronized long sentNanos(NodeId source) {
+        return link(source).sentNanos;
+    }
+
+    /** Leaves a slow relay out of the chain for a while. Returns the time at which that ends. */
+    synchronized long passOver(NodeId relay) {
+        Link link = link(relay);
+        boolean isAgain = link.slowFor > 0 && isFuture(link.slowUntil + MEMORY);
+        link.slowFor = isAgain ? Math.min(2 * link.slowFor, MEMORY) : FIRST_PAUSE;
+        link.slowUntil = ticker.nanoTime() + link.slowFor;
+        return link.slowUntil;
+    }
+}

@@ -1,0 +1,77 @@
+package io.filereplication.fetch;
+
+import io.filereplication.FileEntry;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalDouble;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Spreads the workers of a member that catches up over the other members. Such a member needs no {@link Chain}, because the others have its
+ * files.
+ *
+ * <p>Thread-safe. Has no I/O and no threads.
+ */
+public final class LeastBusy {
+    private final Membership membership;
+    private final PeerHealth health;
+    private final Map<NodeId, Link> links = new HashMap<>();
+    private long loans;
+
+    LeastBusy(Membership membership, PeerHealth health) {
+        this.membership = membership;
+        this.health = health;
+    }
+
+    private static final class Link {
+        /** The number of workers that catch up from the peer. */
+        int workers;
+        /** The value of {@link LeastBusy#loans} when a worker last chose the peer. */
+        long lastLoan;
+    }
+
+    private Link link(NodeId peer) {
+        if (!links.containsKey(peer)) {
+            links.keySet().retainAll(membership.members());
+        }
+        return links.computeIfAbsent(peer, unknown -> new Link());
+    }
+
+    /** The candidates that have neither failed nor lacked a file recently, in their order. */
+    public List<NodeId> well(List<NodeId> candidates, FileEntry entry) {
+        return candidates.stream()
+                .filter(peer -> health.isWellFor(peer, entry.path()) && !health.lacksFiles(peer))
+                .toList();
+    }
+
+    /**
+     * Chooses the candidate from which the fewest workers catch up, or null if none is well. A slow peer keeps its worker longer, so faster
+     * peers send more files. Call {@link #giveBack} afterwards.
+     */
+    public synchronized @Nullable NodeId borrow(List<NodeId> candidates, FileEntry entry) {
+        NodeId best = well(candidates, entry).stream()
+                .min(Comparator.comparingInt((NodeId peer) -> link(peer).workers)
+                        .thenComparingLong(peer -> link(peer).lastLoan))
+                .orElse(null);
+        if (best != null) {
+            link(best).workers++;
+            link(best).lastLoan = ++loans;
+        }
+        return best;
+    }
+
+    public synchronized void giveBack(NodeId peer) {
+        link(peer).workers = Math.max(0, link(peer).workers - 1);
+    }
+}

@@ -1,0 +1,356 @@
+package io.filereplication.fetch;
+
+import io.filereplication.FileEntry;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalDouble;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Finds slow relays in the {@link Chain}. A slow relay looks like a slow network, so a member finds it by a <em>race</em>: if a member
+ * further up the chain is ahead, and sends four chunks before the relay has sent two, the relay is passed over. Each member mostly probes the
+ * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays. The bytes of a race are
+ * dropped, because a trial change of the source would waste the requests in flight. No fixed minimum rate would fit two networks.
+ *
+ * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}. Calls the chain under its own lock.
+ */
+public final class Races {
+    /** The time between two calls of {@link Leg#review}. */
+    public static final Duration REVIEW_INTERVAL = Duration.ofSeconds(1);
+
+    private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
+    private static final long SECOND = Duration.ofSeconds(1).toNanos();
+    /** The distance that a healthy relay may keep to the member before it. */
+    private static final long HOP_BYTES = 2 * CHUNK;
+    /** A rival must be this far ahead, and must send this many bytes to win. */
+    private static final long RACE_BYTES = 4 * CHUNK;
+    /** The rival has lost when the relay has sent this many bytes. Also the size of one request of a race. */
+    private static final long HEAT_BYTES = 2 * CHUNK;
+    /** A relay that sends this much between two reviews is limited by processors, so a rival that hashes nothing would always win. */
+    private static final long FAST_BYTES = 200 * CHUNK;
+    /** A change of the source wastes the requests in flight, so a nearly complete file does not return to a nearer relay. */
+    private static final long MIN_RETURN_BYTES = 16 * CHUNK;
+    /** One of so many probes goes to a rival beyond the nearest. Only slow relays in a row need that, and a race with the origin delays all. */
+    private static final int FAR_PROBE_INTERVAL = 8;
+    /**
+     * A relay that has never sent a chunk gets this many reviews without a race. A race halves its rate, and on a slow link the first chunk
+     * would then look like silence, because {@link SilenceLimit} has no measurement yet.
+     */
+    private static final int FIRST_CHUNK_REVIEWS = 2;
+    /** A peer that has sent nothing for this long was idle, so its next leg begins a new interval of reviews. */
+    private static final long MAX_GAP = SECOND / 4;
+
+    /** The pause after a race that the relay has won. It doubles with each further one. */
+    private static final long FIRST_PAUSE = 4 * SECOND;
+
+    private static final long MAX_RACE_PAUSE = 16 * SECOND;
+    /** On a slow link, the pause is at least this multiple of the time of the race. */
+    private static final int RACE_SHARE = 10;
+
+    private static final long MAX_SLOW_RACE_PAUSE = 64 * SECOND;
+
+    private final Chain chain;
+    private final Membership membership;
+    private final Ticker ticker;
+    private final Map<NodeId, Link> links = new HashMap<>();
+
+    Races(Chain chain, Membership membership, Ticker ticker) {
+        this.chain = chain;
+        this.membership = membership;
+        this.ticker = ticker;
+    }
+
+    /** The findings about one source. All files share them, because they share its link. */
+    private static final class Link {
+        /** The bytes of relayed files that the peer has sent. */
+        long bytes;
+        /** The time of the latest review, or at which the peer began to send without gaps; and {@link #bytes} at that time. */
+        long reviewedNanos;
+
+        long reviewedBytes;
+        /** The most bytes that the peer has sent between two reviews. */
+        long bestBytes;
+        /** The number of races that the peer has lost. */
+        long losses;
+
+        long nextRace;
+        long racePause = FIRST_PAUSE;
+        /** The number of rivals that were probed. Selects the next one. */
+        int rivals;
+
+        /** The largest file that the peer has relayed since the last lost race. A race for a small file uses it, to need fewer requests. */
+        @Nullable
+        FileEntry sample;
+
+        /** The leg that probes a rival now. */
+        @Nullable
+        Leg racer;
+
+        Link(long now) {
+            nextRace = now;
+            reviewedNanos = now;
+        }
+
+        void reviewed(long now) {
+            reviewedNanos = now;
+            reviewedBytes = bytes;
+        }
+    }
+
+    private Link link(NodeId peer) {
+        if (!links.containsKey(peer)) {
+            links.keySet().retainAll(membership.members());
+        }
+        return links.computeIfAbsent(peer, unknown -> new Link(ticker.nanoTime()));
+    }
+
+    private boolean isFuture(long nanos) {
+        return nanos - ticker.nanoTime() > 0;
+    }
+
+    private void passOver(NodeId relay) {
+        Link link = link(relay);
+        link.losses++;
+        link.nextRace = chain.passOver(relay);
+        link.racePause = FIRST_PAUSE;
+        link.rivals = 0;
+    }
+
+    /**
+     * Begins a leg of the transfer of {@code entry}. The largest file of a batch stands for the batch.
+     *
+     * @param position the number of bytes that are here
+     * @param earlierLegs the number of legs of this transfer that a review has ended
+     */
+    public synchronized Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
+        return new Leg(entry, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
+    }
+
+    /** A request whose only result is if {@code peer} sends the range. */
+    public record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
+
+    private enum Stage {
+        IDLE,
+        /** Has a nearer relay caught up? */
+        RETURN,
+        /** Is the rival ahead? */
+        LEAD,
+        RACE
+    }
+
+    /** The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a better source. */
+    public final class Leg {
+        private final FileEntry entry;
+        private final NodeId source;
+        private final Link link;
+        private final long noReturnBefore;
+        private final long lossesBefore;
+        private final long firstReviewNanos;
+
+        private long position;
+        private long bytesAtReview;
+        private int reviews;
+
+        private boolean hasEnded;
+        private boolean hasNearerRelay;
+
+        private Stage stage = Stage.IDLE;
+        /** The source and the relays between it and the rival. */
+        private List<NodeId> challenged = List.of();
+
+        private long bytesAtRace;
+        private long raceNanos;
+        private long rivalBytes;
+
+        private Leg(FileEntry entry, NodeId source, long position, long noReturnBefore) {
+            this.entry = entry;
+            this.source = source;
+            this.position = position;
+            this.noReturnBefore = noReturnBefore;
+            this.link = link(source);
+            this.lossesBefore = link.losses;
+            if (!isFuture(chain.sentNanos(source) + MAX_GAP)) {
+                link.reviewed(ticker.nanoTime());
+            }
+            this.bytesAtReview = link.reviewedBytes;
+            this.firstReviewNanos = link.reviewedNanos + REVIEW_INTERVAL.toNanos();
+        }
+
+        /** The time until the first review. Legs that follow each other share their interval, or short ones would never be reviewed. */
+        public Duration untilFirstReview() {
+            return Duration.ofNanos(Math.max(0, firstReviewNanos - ticker.nanoTime()));
+        }
+
+        /** Records verified bytes from the source. */
+        public void received(long bytes) {
+            synchronized (Races.this) {
+                position += bytes;
+                link.bytes += bytes;
+                chain.sent(source);
+            }
+        }
+
+        /** Returns true if the transfer should end this leg and choose its source again. */
+        public boolean hasBetterSource() {
+            synchronized (Races.this) {
+                return hasNearerRelay || link.losses != lossesBefore;
+            }
+        }
+
+        public boolean isOver() {
+            synchronized (Races.this) {
+                return hasEnded || hasBetterSource();
+            }
+        }
+
+        public void end() {
+            synchronized (Races.this) {
+                hasEnded = true;
+                if (position >= entry.sizeBytes()
+                        && (link.sample == null || entry.sizeBytes() >= link.sample.sizeBytes())) {
+                    link.sample = entry;
+                }
+            }
+        }
+
+        /** Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to {@link #probed}. */
+        public @Nullable Probe review() {
+            synchronized (Races.this) {
+                long bytes = link.bytes - bytesAtReview;
+                bytesAtReview = link.bytes;
+                link.reviewed(ticker.nanoTime());
+                reviews++;
+                if (isOver()) {
+                    return null;
+                }
+                if (2 * (bytes + CHUNK) < link.bestBytes) {
+                    // The source has become much slower, so earlier races say nothing.
+                    link.bestBytes = 0;
+                    link.nextRace = ticker.nanoTime();
+                    link.racePause = FIRST_PAUSE;
+                    link.rivals = 0;
+                }
+                link.bestBytes = Math.max(link.bestBytes, bytes);
+                if (bytes >= FAST_BYTES) {
+                    return null;
+                }
+                long size = entry.sizeBytes();
+                if (Chain.isRelayed(size) && position > RACE_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
+                    // A large file ends before a race would, and a race would delay its end for the rest of the chain.
+                    return null;
+                }
+                Probe probe = nearerRelay();
+                return probe == null ? rival() : probe;
+            }
+        }
+
+        private @Nullable Probe nearerRelay() {
+            List<NodeId> relays = chain.relays(entry);
+            if (relays.isEmpty()
+                    || chain.orderFrom(entry.originNodeId()).compare(relays.get(0), source) <= 0
+                    || isFuture(noReturnBefore)
+                    || entry.sizeBytes() - position < MIN_RETURN_BYTES) {
+                return null;
+            }
+            stage = Stage.RETURN;
+            // A relay that shares its source with this node cannot catch up, so it may be a little behind.
+            return new Probe(relays.get(0), entry, Math.max(CHUNK, position - RACE_BYTES), 0);
+        }
+
+        private @Nullable Probe rival() {
+            stage = Stage.IDLE;
+            NodeId origin = entry.originNodeId();
+            boolean isRacing = link.racer != null && !link.racer.isOver();
+            long raceable = Math.max(entry.sizeBytes(), link.sample == null ? 0 : link.sample.sizeBytes());
+            if (raceable <= Chain.TINY_BYTES
+                    || source.equals(origin)
+                    || chain.feeds(source, origin)
+                    || isRacing
+                    || isFuture(link.nextRace)) {
+                return null;
+            }
+            Comparator<NodeId> order = chain.orderFrom(origin);
+            List<NodeId> above = new ArrayList<>(List.of(source));
+            chain.relays(entry).stream()
+                    .filter(relay -> order.compare(relay, source) < 0)
+                    .forEach(above::add);
+            if (chain.isOriginUsable(entry)) {
+                above.add(origin);
+            }
+            if (above.size() == 1) {
+                return null;
+            }
+            int probes = ++link.rivals;
+            int farRivals = above.size() - 2;
+            int distance = farRivals > 0 && probes % FAR_PROBE_INTERVAL == 0
+                    ? 2 + Math.floorMod(probes / FAR_PROBE_INTERVAL - 1, farRivals)
+                    : 1;
+            challenged = above.subList(0, distance);
+            link.racer = this;
+            stage = Stage.LEAD;
+            long lead = RACE_BYTES + (distance - 1) * HOP_BYTES;
+            return new Probe(
+                    above.get(distance), entry, Math.min(entry.sizeBytes(), position - position % CHUNK + lead), 0);
+        }
+
+        /** Returns true if the result of the running probe no longer matters. */
+        public boolean isProbeDecided() {
+            synchronized (Races.this) {
+                return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= HEAT_BYTES);
+            }
+        }
+
+        /** Takes the result of a probe, and returns the next probe of this review, or null. */
+        public @Nullable Probe probed(Probe probe, boolean wasSent) {
+            synchronized (Races.this) {
+                boolean isOpen = wasSent && !isProbeDecided();
+                if (stage == Stage.RETURN) {
+                    hasNearerRelay = isOpen;
+                    return isOver() ? null : rival();
+                }
+                boolean awaitsFirstChunk = reviews <= FIRST_CHUNK_REVIEWS && link.bytes == 0;
+                if (stage == Stage.LEAD && isOpen && !awaitsFirstChunk) {
+                    stage = Stage.RACE;
+                    bytesAtRace = link.bytes;
+                    raceNanos = ticker.nanoTime();
+                    rivalBytes = 0;
+                    FileEntry sample = link.sample;
+                    if (sample != null && !Chain.isRelayed(entry.sizeBytes()) && sample.sizeBytes() > entry.sizeBytes()) {
+                        return new Probe(probe.peer(), sample, 0, Math.min(HEAT_BYTES, sample.sizeBytes()));
+                    }
+                    long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - HEAT_BYTES);
+                    return new Probe(probe.peer(), entry, offset, Math.min(HEAT_BYTES, probe.offset() - offset));
+                }
+                if (stage == Stage.RACE && isOpen) {
+                    rivalBytes += probe.length();
+                    if (rivalBytes < RACE_BYTES) {
+                        return probe;
+                    }
+                    challenged.forEach(Races.this::passOver);
+                } else if (stage == Stage.RACE && hasEnded && rivalBytes > 2 * (link.bytes - bytesAtRace)) {
+                    // The fetch was shorter than the race. The rival led, so the next fetch races again.
+                    link.nextRace = ticker.nanoTime();
+                } else if (stage == Stage.RACE) {
+                    link.sample = null;
+                    long raced = ticker.nanoTime() - raceNanos;
+                    link.nextRace = ticker.nanoTime() + Math.max(link.racePause, Math.min(MAX_SLOW_RACE_PAUSE, RACE_SHARE * raced));
+                    link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
+                }
+                link.racer = null;
+                stage = Stage.IDLE;
+                return null;
+            }
+        }
+    }
+}
