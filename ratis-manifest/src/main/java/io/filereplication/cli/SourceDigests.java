@@ -1,5 +1,7 @@
 package io.filereplication.cli;
 
+import java.util.concurrent.atomic.AtomicLong;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.Sha256;
 import io.filereplication.cli.SourceTree.Source;
 import io.filereplication.node.control.CommandFailure;
@@ -82,18 +84,12 @@ final class SourceDigests implements Comparison.Digests {
     }
 
     private Sha256 hashHere(Path file) throws CommandFailure, IOException {
-        MessageDigest digest = Sha256.newDigest();
+        AtomicLong done = new AtomicLong();
         try (InputStream bytes = Files.newInputStream(file)) {
-            long done = 0;
-            for (int read = bytes.read(buffer); read >= 0; read = bytes.read(buffer)) {
-                digest.update(buffer, 0, read);
-                done += read;
-                show(done);
-            }
+            return FileHasher.sha256(bytes, buffer, read -> show(done.addAndGet(read)));
         } catch (NoSuchFileException e) {
             throw Commit.changed(file.toString(), "it is gone");
         }
-        return Sha256.of(digest.digest());
     }
 
     private void show(long bytesOfThisFile) {

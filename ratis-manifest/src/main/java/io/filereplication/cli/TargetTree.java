@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
@@ -89,14 +90,8 @@ final class TargetTree {
         }
     }
 
-    /** Hears of the bytes that a comparison reads. */
-    @FunctionalInterface
-    interface Reading {
-        void read(int bytes) throws CommandFailure;
-    }
-
     /** Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the way. */
-    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks, Reading reading)
+    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks, FileHasher.Progress<CommandFailure> reading)
             throws CommandFailure, IOException {
         BasicFileAttributes seen = stat(place);
         if (seen != null && seen.isDirectory()) {
@@ -108,14 +103,9 @@ final class TargetTree {
         if (seen == null || !seen.isRegularFile() || seen.size() != entry.sizeBytes()) {
             return false;
         }
-        MessageDigest digest = Sha256.newDigest();
         try (InputStream in = Files.newInputStream(place, LinkOption.NOFOLLOW_LINKS)) {
-            for (int read = in.read(buffer); read >= 0; read = in.read(buffer)) {
-                digest.update(buffer, 0, read);
-                reading.read(read);
-            }
+            return FileHasher.sha256(in, buffer, reading).equals(entry.sha256());
         }
-        return Sha256.of(digest.digest()).equals(entry.sha256());
     }
 
     /**

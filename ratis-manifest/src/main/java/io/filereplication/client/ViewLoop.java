@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.file.FileVisitResult;
@@ -128,32 +129,14 @@ public final class ViewLoop<V> {
         }
     }
 
-    /** Deletes as much as possible, without a list in memory, and follows no link. The rest is reported once, and does not stop newer views. */
-    private void delete(Path view) throws IOException {
-        Files.walkFileTree(view, new SimpleFileVisitor<>() {
-            @Override
-            public FileVisitResult visitFile(Path file, BasicFileAttributes seen) {
-                return postVisitDirectory(file, null);
+    /** A view that cannot be deleted is reported once, and does not stop newer views. */
+    private void delete(Path view) {
+        try {
+            Trees.delete(view);
+        } catch (IOException e) {
+            if (undeletable.add(view)) {
+                warnings.accept("The old view " + view + " cannot be deleted (" + Reasons.of(e) + "): delete it yourself");
             }
-
-            @Override
-            public FileVisitResult postVisitDirectory(Path path, @Nullable IOException unread) {
-                try {
-                    Files.deleteIfExists(path);
-                    return FileVisitResult.CONTINUE;
-                } catch (IOException e) {
-                    return visitFileFailed(path, e);
-                }
-            }
-
-            @Override
-            public FileVisitResult visitFileFailed(Path path, IOException failure) {
-                if (!(failure instanceof NoSuchFileException) && undeletable.add(view)) {
-                    warnings.accept("The old view " + view + " cannot be deleted (" + Reasons.of(failure)
-                            + "): delete it yourself");
-                }
-                return FileVisitResult.CONTINUE;
-            }
-        });
+        }
     }
 }

@@ -1,5 +1,9 @@
 package io.filereplication.disk;
 
+import java.security.MessageDigest;
+import java.io.InputStream;
+import java.io.IOException;
+import io.filereplication.Sha256;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
@@ -27,6 +31,23 @@ public final class FileHasher {
     public FileHasher(Scheduler scheduler, InstantSource clock) {
         this.scheduler = scheduler;
         this.clock = clock;
+    }
+
+    /** Receives the number of bytes of each read. Throws to end the hashing. */
+    @FunctionalInterface
+    public interface Progress<E extends Exception> {
+        void read(int bytes) throws IOException, E;
+    }
+
+    /** Returns the SHA-256 of the rest of {@code in}, for a file that no {@link Disk} owns. Overwrites {@code buffer}. */
+    public static <E extends Exception> Sha256 sha256(InputStream in, byte[] buffer, Progress<E> progress)
+            throws IOException, E {
+        MessageDigest digest = Sha256.newDigest();
+        for (int read = in.read(buffer); read >= 0; read = in.read(buffer)) {
+            digest.update(buffer, 0, read);
+            progress.read(read);
+        }
+        return Sha256.of(digest.digest());
     }
 
     /** The digests of a file, and its attributes when it was hashed. */

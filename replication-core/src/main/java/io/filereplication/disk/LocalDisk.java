@@ -561,11 +561,9 @@ public final class LocalDisk implements Disk {
     }
 
     private static void deleteTree(Path directory) throws StorageException {
-        try (Stream<Path> all = Files.walk(directory)) {
-            for (Path each : all.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(each);
-            }
-        } catch (IOException | UncheckedIOException e) {
+        try {
+            Trees.delete(directory);
+        } catch (IOException e) {
             throw new StorageException("Cannot delete the unfinished view " + directory + ": delete it yourself", e);
         }
     }

@@ -1,5 +1,7 @@
 package io.filereplication.node.backup;
 
+import java.util.concurrent.atomic.AtomicBoolean;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.Sha256;
 import io.filereplication.node.control.CommandFailure;
@@ -110,17 +112,16 @@ public final class BackupCheck {
         if (found != Found.INTACT) {
             return found;
         }
-        MessageDigest digest = Sha256.newDigest();
-        boolean isListening = false;
+        AtomicBoolean isListening = new AtomicBoolean();
         try (InputStream in = Files.newInputStream(file)) {
-            for (int read = in.read(buffer); read >= 0; read = in.read(buffer)) {
-                digest.update(buffer, 0, read);
-                isListening = true;
+            Sha256 sha256 = FileHasher.sha256(in, buffer, read -> {
+                isListening.set(true);
                 listener.read(read);
-                isListening = false;
-            }
+                isListening.set(false);
+            });
+            return sha256.equals(entry.sha256()) ? Found.INTACT : Found.DAMAGED;
         } catch (IOException e) {
-            if (isListening) {
+            if (isListening.get()) {
                 throw e;
             }
             if (Thread.currentThread().isInterrupted()) {
@@ -128,6 +129,5 @@ public final class BackupCheck {
             }
             return Found.UNREADABLE;
         }
-        return Sha256.of(digest.digest()).equals(entry.sha256()) ? Found.INTACT : Found.DAMAGED;
     }
 }

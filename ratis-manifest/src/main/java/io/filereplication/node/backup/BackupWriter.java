@@ -1,5 +1,6 @@
 package io.filereplication.node.backup;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
@@ -132,7 +133,7 @@ public final class BackupWriter {
                 return checkLinks(linked);
             } finally {
                 // Links are made again in a moment, and would keep the space of deleted files until then.
-                Backups.delete(unfinished);
+                Trees.delete(unfinished);
             }
         }
     }
@@ -140,13 +141,13 @@ public final class BackupWriter {
     /** Returns the linked files, or null if hard links into the directory of the backups are not possible. */
     private @Nullable View linkAll() throws IOException, StorageException, InterruptedException, CommandFailure {
         Path linking = backups.resolve(LINKING);
-        Backups.delete(linking);
+        Trees.delete(linking);
         Path links = Files.createDirectory(linking, PosixFilePermissions.asFileAttribute(PRIVATE))
                 .resolve("links");
         try {
             View view = source.await(links);
             for (Path interrupted : interrupted()) {
-                Backups.delete(interrupted);
+                Trees.delete(interrupted);
             }
             Files.setPosixFilePermissions(links, PRIVATE);
             Files.move(links, unfinished);
@@ -157,7 +158,7 @@ public final class BackupWriter {
             }
             throw e;
         } finally {
-            Backups.delete(linking);
+            Trees.delete(linking);
         }
     }
 
@@ -205,12 +206,12 @@ public final class BackupWriter {
             return;
         }
         for (Path older : interrupted.subList(0, interrupted.size() - 1)) {
-            Backups.delete(older);
+            Trees.delete(older);
         }
         Path newest = interrupted.get(interrupted.size() - 1);
         source.notice("Continues the interrupted backup " + newest);
         Files.move(newest, unfinished);
-        Backups.walk(unfinished, this::keepOrDelete, this::deleteIfEmpty);
+        Trees.walk(unfinished, this::keepOrDelete, this::deleteIfEmpty);
     }
 
     private void keepOrDelete(Path file) throws IOException {
@@ -381,7 +382,7 @@ public final class BackupWriter {
     /** Writes the list, makes all names durable, and then gives the directory its name. */
     private Backup finish(View view) throws IOException {
         BackupList.write(describe(unfinished, view), files);
-        Backups.walk(unfinished, file -> {}, DurableFiles.LOCAL::sync);
+        Trees.walk(unfinished, file -> {}, DurableFiles.LOCAL::sync);
         DurableFiles.LOCAL.move(unfinished, target);
         return describe(target, view);
     }

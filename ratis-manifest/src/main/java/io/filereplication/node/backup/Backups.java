@@ -154,37 +154,4 @@ public final class Backups {
                     ExitCode.FAILED, "The list of " + directory + " cannot be read: " + Reasons.of(e), e);
         }
     }
-
-    /** A step of {@link #walk}. */
-    @FunctionalInterface
-    interface Visitor {
-        void visit(Path path) throws IOException;
-    }
-
-    /** Visits each directory after its content. Everything that is no directory counts as a file, and no link is followed. */
-    static void walk(Path tree, Visitor files, Visitor directories) throws IOException {
-        Files.walkFileTree(tree, new SimpleFileVisitor<>() {
-            @Override
-            public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
-                files.visit(file);
-                return FileVisitResult.CONTINUE;
-            }
-
-            @Override
-            public FileVisitResult postVisitDirectory(Path directory, @Nullable IOException failure)
-                    throws IOException {
-                if (failure != null) {
-                    throw failure;
-                }
-                directories.visit(directory);
-                return FileVisitResult.CONTINUE;
-            }
-        });
-    }
-
-    static void delete(Path tree) throws IOException {
-        if (Files.exists(tree, LinkOption.NOFOLLOW_LINKS)) {
-            walk(tree, Files::delete, Files::delete);
-        }
-    }
 }

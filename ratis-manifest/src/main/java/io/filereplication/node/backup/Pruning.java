@@ -1,5 +1,6 @@
 package io.filereplication.node.backup;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.FileEntry;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.node.backup.Backups.State;
@@ -75,12 +76,12 @@ public final class Pruning {
         }
         try (BackupLock lock = BackupLock.acquire(backups)) {
             for (Path interrupted : Backups.named(backups, State.DELETING)) {
-                Backups.delete(interrupted);
+                Trees.delete(interrupted);
             }
             for (Backup backup : surplus(now, written)) {
                 Path deleting = State.DELETING.of(backup.directory());
                 DurableFiles.LOCAL.move(backup.directory(), deleting);
-                Backups.delete(deleting);
+                Trees.delete(deleting);
                 report.deleted(backup);
             }
         }
@@ -167,7 +168,7 @@ public final class Pruning {
             return false;
         }
         AtomicLong all = new AtomicLong();
-        Backups.walk(backup.directory(), file -> all.incrementAndGet(), directory -> {});
+        Trees.walk(backup.directory(), file -> all.incrementAndGet(), directory -> {});
         if (all.get() != own) {
             report.notice(
                     backup.directory()

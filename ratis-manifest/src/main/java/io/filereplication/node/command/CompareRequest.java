@@ -1,5 +1,8 @@
 package io.filereplication.node.command;
 
+import java.nio.channels.Channels;
+import java.util.concurrent.atomic.AtomicLong;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
@@ -82,18 +85,14 @@ final class CompareRequest {
     DoneProto hash(OfferProto offer, Conversation conversation) throws IOException, DisconnectedException {
         try (FileChannel file = Offer.open(offer)) {
             if (file != null) {
-                MessageDigest digest = Sha256.newDigest();
-                ByteBuffer buffer = ByteBuffer.allocate(HASH_BYTES);
-                long done = 0;
-                for (int read = file.read(buffer); read >= 0; read = file.read(buffer.clear())) {
-                    digest.update(buffer.flip());
-                    done += read;
-                    if (done % PROGRESS_BYTES < read) {
-                        conversation.progress("comparing", done, file.size(), true);
+                AtomicLong done = new AtomicLong();
+                Sha256 sha256 = FileHasher.sha256(Channels.newInputStream(file), new byte[HASH_BYTES], read -> {
+                    if (done.addAndGet(read) % PROGRESS_BYTES < read) {
+                        conversation.progress("comparing", done.get(), file.size(), true);
                     }
-                }
+                });
                 ContentProto.Builder content =
-                        ContentProto.newBuilder().setSizeBytes(done).setSha256(ByteString.copyFrom(digest.digest()));
+                        ContentProto.newBuilder().setSizeBytes(done.get()).setSha256(ByteString.copyFrom(sha256.toBytes()));
                 conversation.reply(ReplyProto.newBuilder().setContent(content).build());
             }
         }
