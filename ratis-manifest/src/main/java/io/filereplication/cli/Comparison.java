@@ -227,6 +227,9 @@ final class Comparison implements AutoCloseable {
     }
 
     private void visit(Registered file) throws CommandFailure, IOException {
+        if (isMarkerOfS3(file.path())) {
+            return;
+        }
         Step above = openAbove(file.path());
         boolean isProtected = tree.isExcluded(file.path()) || (above != null && above.action == Action.PROTECTED);
         Action action = rules.deletes ? Action.DELETED : Action.STAYS;
@@ -241,6 +244,11 @@ final class Comparison implements AutoCloseable {
         } else {
             open.push(step);
         }
+    }
+
+    /** At the top directory, the markers are among the registered files. Buckets stay, and {@link TreeChange} deletes folders. */
+    private boolean isMarkerOfS3(FilePath path) {
+        return tree.prefix().isEmpty() && S3Files.isMarker(path);
     }
 
     private void clear(Step obstacle, Step put) throws CommandFailure, IOException {
@@ -330,7 +338,7 @@ final class Comparison implements AutoCloseable {
                     step = own.next();
                 }
                 boolean differs = order > 0 ? rules.deletes && !tree.isExcluded(path) : order < 0 || !isEqual(old, now);
-                if (differs && (step == null || !step.path.equals(path))) {
+                if (differs && !isMarkerOfS3(path) && (step == null || !step.path.equals(path))) {
                     return path;
                 }
                 old = order <= 0 ? before.next() : old;

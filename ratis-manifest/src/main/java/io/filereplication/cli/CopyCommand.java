@@ -189,6 +189,9 @@ abstract class CopyCommand extends ControlCommand {
                         + S3Files.folder(marker.path())
                                 .substring(source.prefix().length());
                 FilePath to = folder.isEmpty() || folder.startsWith(".") ? null : Paths.file(S3Files.marker(folder));
+                if (to != null) {
+                    requireOutside(S3Files.folder(marker.path()), Paths.file(folder.substring(0, folder.length() - 1)));
+                }
                 if (to != null && planned.add(folder) && files.file(to) == null) {
                     parts.add(
                             isMove
@@ -248,7 +251,9 @@ abstract class CopyCommand extends ControlCommand {
             add(file, isInto || target == null ? Paths.file(directory + source.lastSegment()) : target.path(), steps);
             return;
         }
-        if (!source.isDirectory() && !files.hasFilesBelow(source.path())) {
+        if (!source.isDirectory()
+                && !files.hasFilesBelow(source.path())
+                && files.folders(source.prefix()).isEmpty()) {
             throw RegisteredFiles.notFound(source);
         }
         if (!recursive) {
@@ -277,19 +282,22 @@ abstract class CopyCommand extends ControlCommand {
         }
     }
 
-    /** No new path may be in a source. Otherwise the order of the changes would matter, and a second run would take the files again. */
     private void add(FileEntry from, FilePath to, Spool<Step> steps) throws CommandFailure, IOException {
-        if (from.path().equals(to)) {
-            return;
+        if (!from.path().equals(to)) {
+            requireOutside(from.path().value(), to);
+            steps.add(new Step(from, to));
         }
+    }
+
+    /** No new path may be in a source. Otherwise the order of the changes would matter, and a second run would take the files again. */
+    private void requireOutside(String from, FilePath to) throws CommandFailure {
         Name above = sourceAbove(to);
         if (above != null) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    from.path() + " would become " + to + ", which is in the source " + above
+                    from + " would become " + to + ", which is in the source " + above
                             + " itself. Nothing was done: go by way of another directory");
         }
-        steps.add(new Step(from, to));
     }
 
     /** @param hasFiles false if the manifest has no file below the target, which saves a request for each step */

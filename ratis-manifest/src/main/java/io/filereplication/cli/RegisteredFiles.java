@@ -134,14 +134,12 @@ final class RegisteredFiles {
     /** Returns the markers of the S3 folders in a directory, with its own. A bucket is no folder: only S3 deletes its marker. */
     List<FileEntry> folders(String prefix) throws CommandFailure, IOException {
         List<FileEntry> markers = new ArrayList<>();
-        if (!prefix.isEmpty()) {
-            long unused = below(S3Files.marker(prefix), marker -> {
-                String folder = S3Files.folder(marker.path());
-                if (folder.endsWith("/") && folder.indexOf('/') < folder.length() - 1) {
-                    markers.add(marker);
-                }
-            });
-        }
+        long unused = below(S3Files.marker(prefix), marker -> {
+            String folder = S3Files.folder(marker.path());
+            if (folder.endsWith("/") && folder.indexOf('/') < folder.length() - 1) {
+                markers.add(marker);
+            }
+        });
         return markers;
     }
 

@@ -204,7 +204,9 @@ final class TreeChange implements AutoCloseable {
                 for (FileEntry marker : files.folders(tree.prefix())) {
                     String folder = S3Files.folder(marker.path());
                     FilePath path = Paths.file(folder.substring(0, folder.length() - 1));
-                    if (!folder.equals(tree.prefix()) && isGone(path) && !files.hasFilesBelow(path)) {
+                    // A view or a backup of all files has the marker itself.
+                    boolean isInSource = tree.prefix().isEmpty() && Files.exists(tree.file(marker.path()));
+                    if (!folder.equals(tree.prefix()) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
                         parts.add(Operation.delete(marker.path()));
                     }
                 }

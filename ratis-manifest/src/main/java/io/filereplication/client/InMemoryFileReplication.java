@@ -543,7 +543,7 @@ public class InMemoryFileReplication implements FileReplication {
                         .toList());
         for (FileEntry old : left) {
             Content content = Objects.requireNonNull(former.get(old.path()));
-            boolean isLost = !old.path().isHidden() && !old.path().startsWith(Names.S3_MARKERS) && !isMoved.test(old);
+            boolean isLost = Names.isForTrash(old) && !isMoved.test(old);
             deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content, isLost));
         }
         for (FileEntry entry : after) {

@@ -31,6 +31,11 @@ public final class S3Files {
         return MARKERS + folder.replace("/", "/_");
     }
 
+    /** Returns true if {@code path} stands for a bucket or a folder. */
+    public static boolean isMarker(FilePath path) {
+        return path.startsWith(MARKERS);
+    }
+
     /** The reverse of {@link #marker}. */
     public static String folder(FilePath marker) {
         return marker.value().substring(MARKERS.length()).replace("/_", "/");

@@ -2,6 +2,7 @@ package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
 
+import io.filereplication.s3.S3Exception.Code;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
@@ -47,7 +48,7 @@ final class HostNames {
     }
 
     /** Returns {@code request} with its bucket at the beginning of the path. */
-    Request resolve(Request request, Predicate<String> isBucket) {
+    Request resolve(Request request, Predicate<String> isBucket) throws S3Exception {
         String host = nameOf(request.header("host"));
         if (domains.contains(host)) {
             return request;
@@ -64,7 +65,19 @@ final class HostNames {
         if (bucket == null && needsBucket(request)) {
             bucket = host.substring(0, host.indexOf('.'));
         }
-        return bucket == null ? request : request.inBucket(bucket);
+        if (bucket == null) {
+            return request;
+        }
+        Request resolved = request.inBucket(bucket);
+        Operation operation = Operation.of(resolved);
+        // Reading logs.2026.localhost as the bucket logs would let logs.2025 and logs.2026 share their objects.
+        if (!host.equals(bucket + LOCALHOST)
+                && (operation == Operation.CREATE_BUCKET || operation == Operation.DELETE_BUCKET)) {
+            throw Code.INVALID_REQUEST.because("The host name " + quote(host) + " can mean the bucket " + quote(bucket)
+                    + " or one with more dots: add the endpoint's name to node.s3.domains, or set the client to path"
+                    + " style");
+        }
+        return resolved;
     }
 
     /** Returns true for a request such as {@code PUT /}, which can only mean a bucket in the host name, even one that does not exist. */

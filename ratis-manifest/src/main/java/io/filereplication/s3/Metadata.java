@@ -70,6 +70,8 @@ final class Metadata {
     private static final int MAX_PACKED_BYTES =
             Attributes.MAX_TOTAL_BYTES - ETag.ATTRIBUTE.length() - ETag.MAX_BYTES - TIME.length() - 14;
 
+    static final Metadata NONE = new Metadata(Map.of());
+
     /** The attributes that contain the headers. */
     private final Map<String, String> packed;
 
@@ -222,6 +224,13 @@ final class Metadata {
         return headers;
     }
 
+    /** Returns the attributes of {@code entry} that other programs have set. */
+    static Map<String, String> othersOf(FileEntry entry) {
+        Map<String, String> others = new HashMap<>(entry.attributes().asMap());
+        others.keySet().removeIf(OURS.asMatchPredicate());
+        return others;
+    }
+
     /** The attributes of an upload, which has no ETag yet. */
     Attributes attributes() {
         return Attributes.of(packed);
@@ -229,19 +238,13 @@ final class Metadata {
 
     /**
      * Returns the attributes of an object that replaces {@code previous}. The attributes of other programs stay, because filters depend on
-     * them; a copy also gets those of its {@code source}. A file keeps its creation time if it is written again with the same content, so the
+     * them; a copy also gets {@code copied}. A file keeps its creation time if it is written again with the same content, so the
      * time is stored whenever the content may be the same.
      */
-    Attributes attributes(ETag etag, @Nullable FileEntry source, @Nullable FileEntry previous, Instant now)
+    Attributes attributes(ETag etag, Map<String, String> copied, @Nullable FileEntry previous, Instant now)
             throws S3Exception {
-        Map<String, String> all = new HashMap<>();
-        if (previous != null) {
-            all.putAll(previous.attributes().asMap());
-        }
-        if (source != null) {
-            all.putAll(source.attributes().asMap());
-        }
-        all.keySet().removeIf(OURS.asMatchPredicate());
+        Map<String, String> all = previous == null ? new HashMap<>() : othersOf(previous);
+        all.putAll(copied);
         all.putAll(packed);
         all.put(ETag.ATTRIBUTE, etag.stored());
         all.put(TIME, Long.toString(now.toEpochMilli()));

@@ -11,6 +11,7 @@ import io.filereplication.s3.S3Exception.Code;
 import java.time.InstantSource;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
@@ -49,7 +50,7 @@ final class ObjectWrites {
         Metadata metadata = Metadata.of(request);
         return namespace.untilDecided(workers.writing, () -> {
             FileEntry present = namespace.replaceable(request, path);
-            Attributes attributes = metadata.attributes(body.etag(), null, present, clock.instant());
+            Attributes attributes = metadata.attributes(body.etag(), Map.of(), present, clock.instant());
             try (FileChange change = body.put(path, attributes)) {
                 return Namespace.commit(change, request, path, present)
                         .thenApply(entry -> Reply.empty(200).with(body));
@@ -83,7 +84,8 @@ final class ObjectWrites {
             ETag etag = ETag.of(source);
             Metadata metadata = replacement == null ? Metadata.of(source) : replacement;
             try (FileChange change = files.change()) {
-                change.copyInBackground(source, path, metadata.attributes(etag, source, present, clock.instant()));
+                change.copyInBackground(
+                        source, path, metadata.attributes(etag, Metadata.othersOf(source), present, clock.instant()));
                 caller.requireAllowed();
                 return Namespace.commit(change, request, path, present)
                         .thenApply(entry -> copied("CopyObjectResult", etag, entry));

@@ -116,15 +116,17 @@ final class Uploads {
         if (announced != null && !body.checksums().containsKey(Checksum.named(announced))) {
             throw Checksum.named(announced).notSent();
         }
-        return commitPart(request, body).thenApply(part -> Reply.empty(200).with(body));
-    }
-
-    private CompletableFuture<FileEntry> commitPart(Request request, Body body) throws S3Exception, StorageException {
-        Upload upload = Upload.of(request);
         Map<String, String> attributes =
                 new HashMap<>(Map.of(ETag.ATTRIBUTE, body.etag().stored()));
         body.checksums().forEach((checksum, value) -> attributes.put(checksum.header(), value));
-        try (FileChange change = body.put(target(request), Attributes.of(attributes))) {
+        return commitPart(request, body, Attributes.of(attributes))
+                .thenApply(part -> Reply.empty(200).with(body));
+    }
+
+    private CompletableFuture<FileEntry> commitPart(Request request, Body body, Attributes attributes)
+            throws S3Exception, StorageException {
+        Upload upload = Upload.of(request);
+        try (FileChange change = body.put(target(request), attributes)) {
             return change.commitAsync()
                     .thenCompose(entries -> files.get(upload.open()) != null
                             ? CompletableFuture.completedFuture(entries.get(0))
@@ -150,8 +152,11 @@ final class Uploads {
                 body.streamTo(path, range.sizeBytes());
                 read(file, range, bytes -> body.write(List.of(bytes)));
                 body.finish();
+                // Clients copy a large object in parts, so a part carries the attributes on which filters depend.
+                Attributes attributes =
+                        Metadata.NONE.attributes(body.etag(), Metadata.othersOf(source), null, clock.instant());
                 caller.requireAllowed();
-                return commitPart(request, body)
+                return commitPart(request, body, attributes)
                         .thenApply(part -> ObjectWrites.copied("CopyPartResult", body.etag(), part));
             }
         });
@@ -256,8 +261,10 @@ final class Uploads {
             verifyChecksums(request, parts);
             // Looked up again, because the concatenation can take minutes.
             FileEntry present = namespace.replaceable(request, path);
+            Map<String, String> copied = Metadata.othersOf(parts.get(0));
+            Checksum.OF_AMAZON.forEach(checksum -> copied.remove(checksum.header()));
             change.attributes(
-                    path, Metadata.of(open).attributes(ETag.of(etag, sizeBytes), null, present, clock.instant()));
+                    path, Metadata.of(open).attributes(ETag.of(etag, sizeBytes), copied, present, clock.instant()));
             Namespace.putEmpty(
                     change,
                     upload.completed(),

@@ -469,7 +469,9 @@ class DirectoryCommandsTest {
                 .map(path -> path.substring(bucket.length()))
                 .containsExactly("", "ab/_", "b/_", "b/_empty/_", "c/_", "c/_empty/_");
 
-        ask("rm", "-r", "shop/b/empty").succeeds();
+        ask("mv", "-r", "shop/b/empty", "shop/b/void").succeeds();
+        assertFails(ask("mv", "-r", "shop/b/void", "shop/b/void/in"), ExitCode.USAGE, "is in the source");
+        ask("rm", "-r", "shop/b/void").succeeds();
         assertThat(paths(bucket + "b/")).containsExactly(bucket + "b/_");
         ask("rm", "-r", "shop").succeeds();
         assertThat(paths(bucket)).containsExactly(bucket);

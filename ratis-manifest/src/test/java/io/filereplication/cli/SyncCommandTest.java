@@ -499,6 +499,15 @@ class SyncCommandTest {
         assertThat(run("", "ls", markers, "--json").json())
                 .map(entry -> entry.get("path").getAsString().substring(markers.length()))
                 .containsExactly("", "excluded/_", "kept/_");
+
+        write("site/kept/a", ".s3-markers/site/_copied/_");
+        for (String marker : List.of("void/_", "site/_gone/_", "site/_kept/_")) {
+            run("", "put", "-", ".s3-markers/" + marker).succeeds();
+        }
+        run("", "sync", source.toString(), ".", "--delete", "--cache=off").succeeds();
+        assertThat(run("", "ls", ".s3-markers/", "--json").json())
+                .map(entry -> entry.get("path").getAsString().substring(".s3-markers/".length()))
+                .containsExactly(prefix + "_", "site/_copied/_", "site/_kept/_", "void/_");
         run("", "rm", "-r", ".s3-markers").succeeds();
     }
 }

@@ -535,6 +535,7 @@ abstract class FileReplicationContract {
         FileEntry part = put(hidden + "part", "bytes");
         put(hidden + "gone", "other bytes");
         files().delete(FilePath.of(hidden + "gone"));
+        files().delete(put(".s3-markers/shop/_", "").path());
         FileEntry shown = put(".shown", "bytes");
         files().delete(put(".gone", "bytes").path());
         await().until(() -> !files().deleted(".").isEmpty());

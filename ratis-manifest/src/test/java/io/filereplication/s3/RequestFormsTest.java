@@ -259,7 +259,7 @@ class RequestFormsTest extends WithEndpoint {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"%s.localhost:9000", "%s.s3.localhost", "%s.example.com", "%s.S3.Example.com.:80"})
+    @ValueSource(strings = {"%s.localhost:9000", "%s.example.com", "%s.S3.Example.com.:80"})
     void findsTheBucketInTheHostName(String form) throws Exception {
         restart(builder -> builder.setDomains(List.of("example.com", "s3.example.com")));
         s3.write("logs/x", "other");
@@ -282,6 +282,24 @@ class RequestFormsTest extends WithEndpoint {
         assertThat(at(host, "DELETE", "/logs/x").send().status()).isEqualTo(204);
         assertThat(s3.paths("new/")).isEmpty();
         assertThat(send("GET", "/logs/x").body()).isEqualTo("other");
+    }
+
+    @Test
+    void anAmbiguousNameBelowLocalhostNeitherCreatesNorDeletesABucket() throws Exception {
+        assertThat(at("logs.2026.localhost", "PUT", "/").send().body()).contains("node.s3.domains", "path style");
+        assertThat(send("HEAD", "/logs").status()).isEqualTo(404);
+        send("PUT", "/logs");
+        assertThat(at("logs.2026.localhost", "DELETE", "/").send().status()).isEqualTo(400);
+
+        send("PUT", "/logs.2026");
+        at("logs.2026.localhost", "PUT", "/a").body("1").send();
+        at("logs.s3.localhost", "PUT", "/a").body("2").send();
+        assertThat(send("GET", "/logs.2026/a").body()).isEqualTo("1");
+        assertThat(send("GET", "/logs/a").body()).isEqualTo("2");
+
+        restart(builder -> builder.setDomains(List.of("localhost")));
+        assertThat(at("logs.2027.localhost", "PUT", "/").send().status()).isEqualTo(200);
+        assertThat(send("HEAD", "/logs.2027").status()).isEqualTo(200);
     }
 
     @Test

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
@@ -154,6 +155,28 @@ class UploadsTest extends WithEndpoint {
                 .send();
 
         assertThat(send("GET", "/sales/a").body()).isEqualTo("234");
+    }
+
+    @Test
+    void aCopyInPartsKeepsTheAttributesOfOtherPrograms() throws Exception {
+        FilePath source = FilePath.of("sales/source");
+        s3.write(source.value(), "1");
+        try (FileChange change = s3.change()) {
+            change.copy(s3.list("sales/", null, 1).get(0), source, Attributes.of(Map.of("tier", "hot")))
+                    .commit();
+        }
+        String copy = begin("a");
+        String sent = begin("b");
+        Call copied = s3.call("PUT", copy + "&partNumber=1").header("x-amz-copy-source", source.value());
+        Call checked = s3.call("PUT", sent + "&partNumber=1").header("x-amz-checksum-crc32", "AAAAAA==");
+
+        complete(copy, "<Part><PartNumber>1</PartNumber><ETag>" + copied.send().first("ETag") + "</ETag></Part>")
+                .send();
+        String etag = checked.send().headers().get("etag");
+        complete(sent, "<Part><PartNumber>1</PartNumber><ETag>" + etag + "</ETag></Part>")
+                .send();
+
+        assertThat(s3.list("sales/", null, 2)).map(Metadata::othersOf).containsExactly(Map.of("tier", "hot"), Map.of());
     }
 
     @Test

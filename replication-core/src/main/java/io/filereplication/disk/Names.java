@@ -16,7 +16,7 @@ public final class Names {
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
-    /** Prefix of the registered files that stand for the buckets and folders of S3. No user has put them, so the trash does not take them. */
+    /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
     /** Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never deleted. */
     public static final String FOREIGN = "foreign-";
@@ -96,5 +96,10 @@ public final class Names {
     /** The directory that contains {@code name}. */
     public static String directoryOf(String name) {
         return name.substring(0, Math.max(0, name.lastIndexOf('/')));
+    }
+
+    /** Returns false for the files that no user would restore: hidden files, and empty markers of S3. */
+    public static boolean isForTrash(FileEntry file) {
+        return !file.path().isHidden() && !(file.sizeBytes() == 0 && file.path().startsWith(S3_MARKERS));
     }
 }

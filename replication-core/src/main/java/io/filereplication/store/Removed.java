@@ -2,7 +2,6 @@ package io.filereplication.store;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
-import io.filereplication.FilePath;
 import io.filereplication.disk.Names;
 import java.time.Instant;
 import java.util.List;
@@ -11,14 +10,13 @@ import java.util.function.Predicate;
 /**
  * A kept file that has lost its path.
  *
- * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, a marker of S3, the old path of a moved
+ * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, an empty marker of S3, the old path of a moved
  *     file, and after the trash was emptied
  * @param appliedIndex the index of the manifest when this node noticed the loss. After a restart it may be a later one
  */
 record Removed(DeletedFile file, boolean isLost, long appliedIndex) {
     Removed {
-        FilePath path = file.entry().path();
-        isLost = isLost && !path.isHidden() && !path.startsWith(Names.S3_MARKERS);
+        isLost = isLost && Names.isForTrash(file.entry());
     }
 
     /** Describes the files {@code old}, which lose their paths in one step with the arrival of others. */

@@ -147,6 +147,13 @@ final class TrashTest {
     }
 
     @Test
+    void aFolderOfS3WithBytesEnters() throws Exception {
+        lose(".s3-markers/shop/_a/_", SMALL);
+        settle();
+        assertThat(listed()).containsExactly(".s3-markers/shop/_a/_");
+    }
+
+    @Test
     void hiddenFilesAndTheOldPathsOfMovesNeitherEnterNorPushOut() throws Exception {
         startWith(Duration.ofDays(1), 4 << 10);
         lose("lost", SMALL);
