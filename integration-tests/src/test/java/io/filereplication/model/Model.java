@@ -208,6 +208,21 @@ final class Model {
             });
         }
 
+        /** While it catches up, a node may get a version that the log has replaced by then, and put it into its trash. */
+        void mayPass(String path) {
+            Copy passing = trash.stream()
+                    .filter(old -> old.is(path, file(path)))
+                    .findAny()
+                    .orElse(null);
+            if (passing == null) {
+                passing = new Copy(path, file(path));
+                trash.add(passing);
+            } else {
+                passing.duplicates++;
+            }
+            passing.isOptional = true;
+        }
+
         void backUp(String prefix, int keep) {
             Map<String, File> below = new TreeMap<>(files);
             below.keySet().removeIf(path -> !path.startsWith(prefix));
@@ -388,6 +403,8 @@ final class Model {
                 node.trash.forEach(this::allowOtherAttributes);
                 if (node.isRunning) {
                     node.catchUp(moves.keySet());
+                } else {
+                    puts.keySet().stream().filter(node::wants).forEach(node::mayPass);
                 }
             }
             for (String path : supplied) {
