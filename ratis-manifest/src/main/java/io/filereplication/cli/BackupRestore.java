@@ -110,7 +110,7 @@ final class BackupRestore {
                     .println("The older backup " + other.directory() + " is of another cluster: "
                             + StoredBackups.describe(other, now));
         }
-        int code = ExitCode.OK.number();
+        int code;
         try (Parts parts = Parts.inSafeOrder();
                 Spool<Operation> puts = Spool.inOrder(Operation.CODEC);
                 Spool<Operation> deletes = Spool.inOrder(Operation.CODEC)) {
@@ -122,9 +122,7 @@ final class BackupRestore {
                 addAll(deletes, parts);
             }
             addAll(puts, parts);
-            if (!options.dryRun()) {
-                code = commit.runAll(parts, command);
-            }
+            code = options.dryRun() ? Commit.preview(parts, command) : commit.runAll(parts, command);
         }
         summarize();
         return lost > 0 ? ExitCode.NOT_FOUND.number() : code;
@@ -220,9 +218,8 @@ final class BackupRestore {
         restored++;
         if (options.dryRun()) {
             command.printPlan(pair.wanted().path(), action);
-        } else {
-            puts.accept(Operation.restore(pair.file(), pair.wanted(), pair.present()));
         }
+        puts.accept(Operation.restore(pair.file(), pair.wanted(), pair.present()));
         return true;
     }
 

@@ -94,12 +94,20 @@ final class Commit {
         return run(request, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
+    /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
+    static int preview(Parts parts, ControlCommand command) throws CommandFailure, IOException {
+        boolean unused = Consent.warnOfLoss(parts.changes(), command);
+        return ExitCode.OK.number();
+    }
+
     /** Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it precedes all changes. */
     void checkLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command) throws CommandFailure, IOException {
         if (!isLossChecked) {
             isLossChecked = true;
             boolean unused = hasCopies();
-            consent.requireForLoss(changes, command);
+            if (Consent.warnOfLoss(changes, command)) {
+                consent.ask("Go on?", command.streams);
+            }
         }
     }
 

@@ -23,17 +23,14 @@ final class Consent {
             description = "Asks no question on a terminal, such as before a delete that cannot be undone.")
     private boolean isGiven;
 
-    /** Warns and asks if the files that these changes delete and replace do not all fit into the node's trash. An older node cannot tell. */
-    void requireForLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command)
+    /** Warns and returns true if the files that these changes delete and replace do not all fit into the node's trash. An older node cannot tell. */
+    static boolean warnOfLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command)
             throws CommandFailure, IOException {
         long files = 0;
         long countedBytes = 0;
         long maxBytes = 0;
         for (List<Operation> change = changes.next(); change != null; change = changes.next()) {
-            List<ByteString> paths = change.stream()
-                    .filter(Operation::mayLoseFile)
-                    .map(operation -> Operation.bytes(operation.path()))
-                    .toList();
+            List<ByteString> paths = Operation.mayLoseFiles(change);
             if (paths.isEmpty()) {
                 continue;
             }
@@ -44,7 +41,7 @@ final class Consent {
                     DoneProto loss = client.runIfKnown(
                             RequestProto.newBuilder().setLoss(page).build(), reply -> {});
                     if (loss == null) {
-                        return;
+                        return false;
                     }
                     files += loss.getTotalsOrDefault("files", 0);
                     countedBytes += loss.getTotalsOrDefault("counted_bytes", 0);
@@ -63,8 +60,8 @@ final class Consent {
                                     : "This cannot be undone completely: " + what + ", which would take "
                                             + Amounts.size(countedBytes) + " in the node's trash of "
                                             + Amounts.size(maxBytes));
-            ask("Go on?", command.streams);
         }
+        return countedBytes > maxBytes;
     }
 
     /** Fails if a person is watching and does not agree. */

@@ -82,7 +82,7 @@ final class KeptRestore {
             }
             requireOneEvent();
             requireUnregistered();
-            int code = options.dryRun() ? ExitCode.OK.number() : commit.runAll(parts, command);
+            int code = options.dryRun() ? Commit.preview(parts, command) : commit.runAll(parts, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
         } catch (UncheckedIOException e) {
@@ -152,7 +152,6 @@ final class KeptRestore {
         unrestored.remove(path.value());
         if (options.dryRun()) {
             command.printPlan(path, present == null ? "restored" : "replaced");
-            return;
         }
         try {
             parts.add(Operation.restoreKept(chosen.entry(), present));

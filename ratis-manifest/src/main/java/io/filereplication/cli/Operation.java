@@ -16,7 +16,10 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -179,10 +182,25 @@ record Operation(Kind kind, FilePath path, ChangeProto request, String source, l
                 kind, path, request.toBuilder().addExpected(condition).build(), source, sizeBytes);
     }
 
+    /** Returns the paths whose files one change may delete or replace. A delete is a move if a put takes its content from that path. */
+    static List<ByteString> mayLoseFiles(List<Operation> change) {
+        Set<ByteString> sources = change.stream()
+                .flatMap(operation -> operation.request.getPutsList().stream())
+                .map(PutProto::getSamePath)
+                .collect(Collectors.toSet());
+        return change.stream()
+                .filter(Operation::mayLoseFile)
+                .filter(operation -> operation.request.getDeletesList().stream().noneMatch(sources::contains))
+                .map(operation -> bytes(operation.path))
+                .toList();
+    }
+
     /** Returns false if {@link #path} is known to have no file, or to keep its content. The source of a move is never lost. */
-    boolean mayLoseFile() {
+    private boolean mayLoseFile() {
         ByteString own = bytes(path);
         return kind != Kind.REPAIR
+                && request.getKeptList().stream()
+                        .noneMatch(kept -> kept.getReplaces().isEmpty())
                 && request.getPutsList().stream()
                         .noneMatch(put -> put.getSamePath().equals(own))
                 && request.getExpectedList().stream()

@@ -107,7 +107,7 @@ final class SyncCommand extends ControlCommand {
                                 + target + ". Nothing was done: check that the source is complete and mounted, or add"
                                 + " --force");
             }
-            int code = isDryRun ? ExitCode.OK.number() : change.commit(commit, true, entry -> {});
+            int code = isDryRun ? change.preview() : change.commit(commit, true, entry -> {});
             if (deletes && !isDryRun && code == ExitCode.OK.number()) {
                 code = change.deleteFolders();
             }

@@ -130,6 +130,18 @@ final class TreeChange implements AutoCloseable {
         }
     }
 
+    /** See {@link Commit#preview}. */
+    int preview() throws CommandFailure, IOException {
+        try (Parts parts = Parts.inSafeOrder()) {
+            try (progress) {
+                if (comparison.count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
+                    plan(parts, true);
+                }
+            }
+            return Commit.preview(parts, command);
+        }
+    }
+
     private void requireNoOtherWriter() throws CommandFailure, IOException, InterruptedException {
         FilePath changed;
         try (Inventory after = new Inventory(command, tree.prefix(), List.of(), false)) {

@@ -144,6 +144,11 @@ class DirectoryCommandsTest {
             assertFails(onTerminal("\n", command.split(" ", -1)), ExitCode.REFUSED, "cannot be undone completely");
         }
         assertFails(onTerminal("no\n", "trash", "empty"), ExitCode.REFUSED, "for good? [y/N]");
+        Said dryRun = onTerminal(
+                        "", "sync", "--delete", "--cache=off", "--dry-run", "--json", other.toString(), "loss/a/")
+                .succeeds();
+        assertThat(dryRun.err()).contains("cannot be undone completely").doesNotContain("[y/N]");
+        assertThat(dryRun.out()).endsWith(",\"undoable\":false}\n");
         assertThat(fields("loss/", "lsn")).isEqualTo(before);
 
         for (String command : List.of(
@@ -166,6 +171,22 @@ class DirectoryCommandsTest {
         assertThat(script.out()).endsWith(",\"undoable\":false}\n");
         assertThat(paths("loss/")).containsExactly("loss/d/3", "loss/moved/3");
         ask("trash", "empty", "loss").succeeds();
+    }
+
+    @Test
+    void aRenamedFileAndTheMarkersOfS3AreNoLoss() throws IOException {
+        String tooLarge = "x".repeat((1 << 20) + 1);
+        Path source = Files.createDirectory(work.resolve("source"));
+        Path file = Files.writeString(source.resolve("old"), tooLarge);
+        ask("put", file.toString(), ".s3-markers/large/_").succeeds();
+        ask("sync", "--cache=off", source.toString(), "renamed/").succeeds();
+        Files.move(file, source.resolve("new"));
+
+        onTerminal("", "sync", "--delete", "--cache=off", source.toString(), "renamed/")
+                .succeeds();
+        onTerminal("", "rm", ".s3-markers/large/_").succeeds();
+        assertFails(onTerminal("", "rm", "renamed/new"), ExitCode.REFUSED, "cannot be undone completely");
+        ask("rm", "renamed/new").succeeds();
     }
 
     @Test

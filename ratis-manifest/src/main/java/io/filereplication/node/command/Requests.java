@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.TrashRequests;
+import io.filereplication.disk.Names;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -165,7 +166,7 @@ public final class Requests {
         LongSummaryStatistics counted = request.getPathsList().stream()
                 .map(path -> node.group().manifest().get(FilePath.ofUtf8(path.toByteArray())))
                 .filter(Objects::nonNull)
-                .filter(entry -> !entry.path().isHidden())
+                .filter(entry -> !entry.path().isHidden() && !entry.path().startsWith(Names.S3_MARKERS))
                 .collect(Collectors.summarizingLong(entry -> TrashLimits.countedBytes(entry.sizeBytes())));
         long maxBytes = ((LocalFileReplication) node.files()).trashMaxBytes();
         return Conversation.done(
