@@ -42,7 +42,7 @@ class LogsIT {
 
     private final ByteArrayOutputStream written = new ByteArrayOutputStream();
     private final Map<String, byte[]> expected = new TreeMap<>();
-    private PrintStream before;
+    private final PrintStream before = System.err;
     private TestCluster cluster;
 
     @BeforeEach
@@ -51,7 +51,6 @@ class LogsIT {
         for (int i = 1; i <= 3; i++) {
             cluster.awaitCaughtUp(i);
         }
-        before = System.err;
         System.setErr(new PrintStream(written, true, StandardCharsets.UTF_8));
     }
 
