@@ -34,7 +34,7 @@ class OperationsIT {
 
     private static Map<String, List<String>> around() {
         Map<String, List<String>> around = new HashMap<>();
-        around.put("Three nodes from files", List.of("""
+        around.put("Three nodes with settings files", List.of("""
                 [ -z "${TMPFS:-}" ] || { mkdir -p /tmp/operations/n2/files && mount -t tmpfs -o size=$TMPFS none /tmp/operations/n2/files; }
                 """, """
                 same() { for n in "${@:2}"; do until cmp -s $1 $n/files/$1; do sleep 1; done; done; }
@@ -48,7 +48,7 @@ class OperationsIT {
                 cat <&3 > metrics
                 exec 3>&-
                 """));
-        around.put("A cluster without TLS is to get it", List.of("", """
+        around.put("Enable TLS on a running cluster", List.of("", """
                 for n in n1 n2 n3; do grep 'mutual TLS from the secret' $n/log; done
                 """));
         around.put("A node lost its files", List.of("""
@@ -56,18 +56,18 @@ class OperationsIT {
                 rm -rf n3/files
                 """, "same reports/large n3; same reports/small n3\n"));
         around.put(
-                "A node lost its Raft directory, or everything",
+                "Replace a node that lost its Raft directory",
                 List.of("""
                 kill -9 $(cat n3/pid); wait $(cat n3/pid) || true
                 rm -rf n3
                 """, "same reports/large n4; same reports/small n4\n"));
-        around.put("The secret is to be replaced", List.of("", """
+        around.put("Rotate the secret", List.of("", """
                 fr put reports/small reports/rotated --dir n2 --copies 3
                 fr status --dir n1 --json --timeout 60s > rotated
                 if grep ^k1: n?/secret; then exit 1; fi
                 """));
         around.put(
-                "A member has another secret or TLS setting",
+                "A member has a different secret or TLS setting",
                 List.of("""
                 stop n2
                 sed -i '/^node.tls/d' n2/node.properties
@@ -79,11 +79,11 @@ class OperationsIT {
                 fr ls reports/unseen --dir n2 > listed
                 ls n2/files/reports >> listed
                 """, "cp reports/small reports/unseen; same reports/unseen n2\n"));
-        around.put("A delete was a mistake", List.of("""
+        around.put("Undo a delete", List.of("""
                 fr rm reports/large --dir n1
                 while [ -e n1/files/reports/large ]; do sleep 1; done
                 """, "same reports/large n1 n2 n4\n"));
-        around.put("A file must go for good", List.of("""
+        around.put("Erase a file permanently", List.of("""
                 echo 'a leaked password' | fr put - config/passwords.txt --dir n1 --copies 3
                 """, """
                 if grep -r 'a leaked password' n1 n2 n4; then exit 1; fi
@@ -100,9 +100,9 @@ class OperationsIT {
                 if cmp reports/small n1/files/reports/small; then exit 1; fi
                 """, "same reports/small n1\n"));
         around.put(
-                "All nodes get a newer build", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
-        around.put("A node is to be taken out of service for a while", List.of("", ""));
-        around.put("The quorum is lost for good", List.of("""
+                "Rolling upgrade", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
+        around.put("Stop a node for maintenance", List.of("", ""));
+        around.put("Recover from the permanent loss of the quorum", List.of("""
                 for n in n2 n4; do kill -9 $(cat $n/pid); wait $(cat $n/pid) || true; done
                 rm n2/raft/*/current/log_*
                 if fr member recover --force --dir n1; then exit 1; fi

@@ -27,6 +27,9 @@ final class Runbook {
     private static final Pattern ROW = Pattern.compile("(?m)^\\| (.*\".*) \\| .*?\\]\\(#([^)]+)\\).* \\|$");
     private static final Pattern QUOTED = Pattern.compile("\"([^\"]+)\"");
     private static final Pattern HEADING = Pattern.compile("(#+) (.*)");
+    /** Keeps the anchor of a renamed section, because users' alerts link to it. */
+    private static final Pattern FORMER_ANCHOR = Pattern.compile("<a id=\"([a-z0-9-]+)\"></a>");
+
     private static final Pattern ITEM = Pattern.compile("(- |\\d+\\. ).*");
 
     private final String markdown;
@@ -99,6 +102,10 @@ final class Runbook {
                     .replace(' ', '-');
             Html rest = text(lines.subList(1, lines.size()));
             return Html.of("<{} id=\"{}\">{}</{}>\n{}", level, anchor, inline(heading.group(2)), level, rest);
+        }
+        Matcher former = FORMER_ANCHOR.matcher(first);
+        if (former.matches()) {
+            return Html.of("<a id=\"{}\"></a>\n", former.group(1));
         }
         if (first.startsWith("| ")) {
             return Html.of(

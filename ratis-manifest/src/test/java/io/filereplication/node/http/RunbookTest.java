@@ -26,14 +26,14 @@ class RunbookTest {
 
     @ParameterizedTest
     @CsvSource(delimiter = '|', textBlock = """
-                    n3 does not answer: no answer within 2000 ms              | a-member-does-not-answer
+                    n3 does not answer: no answer within 2000 ms              | a-member-does-not-respond
                     n2 is 74 log entries behind and does not catch up: look   | a-member-is-behind
                     but the manifest has the history null: the Raft directory was lost or restored, or | the-files-belong-to-another-history
                     The Raft directory is empty, but n3 has written to this   | a-first-start-ends-with-exit-code-2
-                    n1: n3 belongs to another history of this group: the      | a-group-was-begun-twice
+                    n1: n3 belongs to another history of this group: the      | split-brain-a-group-was-bootstrapped-twice
                     n1: 2 missing files do not fit on this disk: free some    | the-disk-is-full
                     n1: Paths that are blocked on this disk: 1. Remove what   | a-path-is-blocked
-                    n1: The Raft log cannot be written: No space left         | a-node-ends-by-itself
+                    n1: The Raft log cannot be written: No space left         | a-node-exits-by-itself
                     n1: A workaround for Ratis is off, because RoleInfo.get   | a-workaround-for-ratis-is-off
                     n1: No leader for 12 s: check that a majority runs        | there-is-no-leader
                     """)
@@ -53,6 +53,13 @@ class RunbookTest {
         assertThat(links)
                 .hasSizeGreaterThan(10)
                 .allSatisfy(id -> assertThat(page).contains(id));
+    }
+
+    @Test
+    void aRenamedSectionKeepsItsReleasedAnchor() {
+        assertThat(runbook.page())
+                .contains("<a id=\"all-nodes-get-a-newer-build\"></a>\n<h3 id=\"rolling-upgrade\">")
+                .doesNotContain("&lt;a id");
     }
 
     @Test
