@@ -186,6 +186,8 @@ public final class WriteQuorum {
         long progressNanos;
         /** True if the file waits behind others, here or on the member. Only a response of the member changes this. */
         boolean isQueued = true;
+        /** True from the time when the request enters this node's queue until its response or failure. */
+        boolean isPending;
         /** How often the file has left the member's queue since its last new byte. */
         int idleTurns;
         /** True if the file was offered to another voter in place of this one. */
@@ -197,6 +199,11 @@ public final class WriteQuorum {
             this.wanted = wanted;
             this.member = member;
             this.progressNanos = now;
+        }
+
+        /** Returns true if the member's progress on other files counts for this one. */
+        boolean awaitsTurn() {
+            return isPending || (isQueued && idleTurns < MAX_IDLE_TURNS);
         }
     }
 
@@ -349,7 +356,7 @@ public final class WriteQuorum {
         return blocked.containsKey(member.id)
                 ? !isWithin(SLOW, member.receivedNanos)
                 : !isWithin(STALLED, request.progressNanos)
-                        && !(request.isQueued && isWithin(STALLED, member.progressNanos));
+                        && !(request.awaitsTurn() && isWithin(STALLED, member.progressNanos));
     }
 
     private Map<NodeId, String> reasons(Wanted wanted) {
@@ -396,6 +403,7 @@ public final class WriteQuorum {
         if (queue.waiting.size() >= MANY) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }
+        request.isPending = true;
         queue.waiting.add(request);
         wake(request.member, queue);
     }
@@ -596,6 +604,7 @@ public final class WriteQuorum {
     }
 
     private void again(HoldRequest request, Backoff backoff, String why) {
+        request.isPending = false;
         request.wanted.call.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
         scheduler.schedule(request.pause, () -> {
@@ -644,8 +653,8 @@ public final class WriteQuorum {
     }
 
     private boolean mayHold(HoldRequest request) {
-        boolean awaitsTurn = request.isQueued && request.idleTurns < MAX_IDLE_TURNS;
-        boolean isAlive = isRecent(request.progressNanos) || (awaitsTurn && isRecent(request.member.progressNanos));
+        boolean isAlive =
+                isRecent(request.progressNanos) || (request.awaitsTurn() && isRecent(request.member.progressNanos));
         // Established connections may still work where a firewall drops new ones.
         boolean isBlocked = blocked.containsKey(request.member.id)
                 && !isWithin(BLOCKED_TIMEOUT, request.wanted.call.begunNanos)

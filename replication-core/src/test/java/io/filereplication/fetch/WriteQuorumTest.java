@@ -141,6 +141,28 @@ class WriteQuorumTest {
         assertThat(held).isNotDone();
     }
 
+    /** On a slow link, the next request for a large file waits here until the small files have been sent. */
+    @Test
+    void aFileWhoseRequestWaitsBehindOthersIsNeitherEndedNorReported() {
+        voters.remove(C);
+        says.put(B, () -> HoldAnswer.fetching(1));
+        CompletableFuture<Long> large = put(2 * MIB);
+        List<String> reported = new ArrayList<>();
+        says.put(B, () -> {
+            time.advance(Duration.ofMillis(100));
+            holders.check(Map.of()).ifPresent(reported::add);
+            return HoldAnswer.held(manifest.round(), 10);
+        });
+        for (int i = 0; i < 1_000; i++) {
+            var unused = holders.hold(List.of(file(100_000)), 0, file -> true, false);
+        }
+
+        time.advance(TIMEOUT);
+
+        assertThat(reported).isEmpty();
+        assertThat(large).isCompletedWithValue(manifest.round());
+    }
+
     @Test
     void aPutThatWaitsForFullDisksIsReported() {
         says.put(B, () -> HoldAnswer.NO_ROOM);
