@@ -154,6 +154,9 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         operation.requireSupported(request);
         key.authorize(operation, request);
         Payload payload = new Payload(request, operation, verified);
+        if (operation.storesBody()) {
+            shared.backlog().requireCapacity();
+        }
         boolean isInMemory =
                 !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes()));
         return new Admitted(request, key, payload, isInMemory);
@@ -290,6 +293,9 @@ final class Exchange implements Operations.Caller, Documents.Holder {
                     .run(operation, call.request(), call.key(), content, this)
                     .thenApply(Optional::of);
         });
+        if (isLast && operation.storesBody() && receivedBytes <= Backlog.MAX_TIMED_BYTES) {
+            shared.backlog().add(work);
+        }
         await(work.whenComplete((reply, thrown) -> release(pieces, bytes)), reply -> reply.ifPresent(this::answer));
     }
 

@@ -43,7 +43,11 @@ final class Namespace {
 
     private static final Logger LOG = LoggerFactory.getLogger(Namespace.class);
     private static final int NOTE_RETRY_MILLIS = 60_000;
-    private static final int QUORUM_SECONDS = 10;
+    /** Requests wait until the node has been without a quorum for this long, and from then on only for {@link #MIN_QUORUM_MILLIS}. */
+    private static final long QUORUM_MILLIS = 10_000;
+
+    private static final long MIN_QUORUM_MILLIS = 1_000;
+    private static final long NEVER = Long.MAX_VALUE;
     private static final int MAX_ATTEMPTS = 20;
     private static final Comparator<String> UTF8_ORDER =
             (one, other) -> Arrays.compareUnsigned(one.getBytes(UTF_8), other.getBytes(UTF_8));
@@ -52,6 +56,8 @@ final class Namespace {
     private final Workers workers;
     private final InstantSource clock;
     private final AtomicLong nextNoteMillis = new AtomicLong();
+    /** The time of the first call of {@link #awaitCurrent} since the last success. */
+    private final AtomicLong waitsSinceMillis = new AtomicLong(NEVER);
 
     Namespace(FileReplication files, Workers workers, InstantSource clock) {
         this.files = files;
@@ -60,8 +66,13 @@ final class Namespace {
     }
 
     CompletableFuture<Void> awaitCurrent() {
+        long now = clock.millis();
+        long waited = now - waitsSinceMillis.accumulateAndGet(now, Math::min);
         return Workers.now(files::awaitCurrent)
-                .orTimeout(QUORUM_SECONDS, TimeUnit.SECONDS)
+                .thenRun(() -> waitsSinceMillis.set(NEVER))
+                // A success after the timeout counts too.
+                .copy()
+                .orTimeout(Math.max(MIN_QUORUM_MILLIS, QUORUM_MILLIS - waited), TimeUnit.MILLISECONDS)
                 .exceptionallyCompose(failure -> CompletableFuture.failedFuture(S3Exception.noQuorum()));
     }
 

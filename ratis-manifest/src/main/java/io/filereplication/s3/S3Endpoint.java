@@ -77,6 +77,7 @@ public final class S3Endpoint implements AutoCloseable {
                 settings.hosts,
                 new Connections(settings.limits.connections()),
                 workers,
+                new Backlog(settings.clock),
                 settings.clock,
                 new Budget(BUDGET_BYTES),
                 new Budget(PUT_BYTES),

@@ -18,6 +18,7 @@ record Shared(
         HostNames hosts,
         Connections connections,
         Workers workers,
+        Backlog backlog,
         InstantSource clock,
         Budget streams,
         Budget puts,

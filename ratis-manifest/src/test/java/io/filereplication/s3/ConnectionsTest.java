@@ -57,6 +57,58 @@ class ConnectionsTest extends WithEndpoint {
     }
 
     @Test
+    void aNodeThatIsBehindRejectsPutsAtOnceUntilItHasCaughtUp() throws Exception {
+        CompletableFuture<Void> caughtUp = new CompletableFuture<>();
+        List<Call.Wire> waiting = new ArrayList<>();
+        try {
+            for (int batch = 0; batch < 2; batch++) {
+                s3.now = s3.now.plusSeconds(6);
+                put("/sales/a", "1");
+                s3.commitDelay = () -> caughtUp;
+                for (int i = 0; i < Backlog.MAX_PUTS; i++) {
+                    String text = s3.call("PUT", "/sales/slow/" + waiting.size())
+                            .body("1")
+                            .text();
+                    waiting.add(new Call.Wire(s3.endpoint.address()).write(text));
+                }
+                eventually(() -> caughtUp.getNumberOfDependents() == waiting.size());
+                s3.commitDelay = () -> CompletableFuture.completedFuture(null);
+            }
+
+            eventually(
+                    () -> s3.call("PUT", "/sales/b").body("1").send().outcome().equals("503 SlowDown"));
+            assertThat(send("GET", "/sales/a").status()).isEqualTo(200);
+            assertThat(send("DELETE", "/sales/a").status()).isEqualTo(204);
+
+            caughtUp.complete(null);
+            for (Call.Wire wire : waiting) {
+                assertThat(wire.read(true).status()).isEqualTo(200);
+            }
+            put("/sales/b", "1");
+        } finally {
+            for (Call.Wire wire : waiting) {
+                wire.close();
+            }
+        }
+    }
+
+    @Test
+    void aNodeThatHasLongBeenWithoutAQuorumLetsNoRequestWaitLong() throws Exception {
+        CompletableFuture<Void> quorum = new CompletableFuture<>();
+        s3.current = () -> quorum;
+        try (Call.Wire first = new Call.Wire(s3.endpoint.address())) {
+            first.write(s3.call("GET", "/").text());
+            eventually(() -> quorum.getNumberOfDependents() > 0);
+            s3.now = s3.now.plusSeconds(10);
+
+            assertThat(send("HEAD", "/sales").status()).isEqualTo(503);
+
+            quorum.complete(null);
+            assertThat(first.read(true).status()).isEqualTo(200);
+        }
+    }
+
+    @Test
     void closesIdleAndSlowConnections() throws Exception {
         restart(builder -> builder.setLimits(Duration.ofMillis(10), 3, 100));
         try (Call.Wire idle = new Call.Wire(s3.endpoint.address())) {

@@ -45,6 +45,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     /** Changes that are neither committed nor closed. */
     final AtomicInteger openChanges = new AtomicInteger();
 
+    /** Commits take effect at once, but report that only when the future that this supplies has completed. */
+    volatile Supplier<CompletableFuture<Void>> commitDelay = () -> CompletableFuture.completedFuture(null);
+
     final List<String> replies = new CopyOnWriteArrayList<>();
     final Path keys;
     final S3Endpoint endpoint;
@@ -144,6 +147,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
                         if (isCommit && losesOutcome.getAndSet(false)) {
                             return CompletableFuture.failedFuture(
                                     new OutcomeUnknownException("lost", new CompletableFuture<>()));
+                        }
+                        if (isCommit) {
+                            return commitDelay.get().thenCompose(due -> (CompletableFuture<?>) result);
                         }
                         return result instanceof FileChange ? proxy : result;
                     } catch (InvocationTargetException e) {
