@@ -34,6 +34,7 @@ RAFT, DATA, HTTP, S3 = 6001, 6002, 6003, 6004
 NODES = (1, 2, 3)
 BOUND = int(os.environ.get("BOUND", 15))
 RUNS = int(os.environ.get("RUNS", 3))
+OVERLOAD = float(os.environ.get("OVERLOAD", 2))
 ACCESS_KEY, SECRET_KEY = "campaign", os.urandom(20).hex()
 # Ratis logs each election with its time.
 JAVA_OPTIONS = "-Xmx256m -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.log.org.apache.ratis.server.RaftServer$Division=info"
@@ -222,6 +223,7 @@ FAULTS = {
     "one-direction": lambda l, f, g: (block(f, l),) and ((l, f, g), (g,)),
     "one-link": lambda l, f, g: (cut(l, f),) and ((l, f, g), (g,)),
     "follower-cut-off": lambda l, f, g: (cut(l, f), cut(g, f)) and ((l, g), (l,)),
+    "all-links": lambda l, f, g: (cut(l, f), cut(l, g), cut(f, g)) and ((), (l, f, g)),
     "flapping-link": lambda l, f, g: ((l, f, g), (l, f, g)),
 }
 
@@ -233,8 +235,11 @@ def faults(builds, *names):
             check_fault(group, name)
             heal()
             begin = time.time()
+            until("each node takes a put", lambda: all(put(node)[0] == 200 for node in NODES), 120)
+            took = time.time() - begin
             group.await_well()
-            print(f"  well {time.time() - begin:.1f} s after the repair", flush=True)
+            print(f"  puts succeed {took:.1f} s after the repair, and status --check after {time.time() - begin:.1f} s", flush=True)
+            require(took <= BOUND, f"a node took no put for more than {BOUND} s after the repair")
 
 
 def check_fault(group, name):
@@ -297,7 +302,8 @@ def lose_leader(group, how):
 
 
 def failover(*builds):
-    ways = ("killed", "frozen", "cut off", "stopped")
+    # A leader that has lost its quorum does not campaign for 10 s. In this order, that delays no later election.
+    ways = ("killed", "cut off", "stopped", "frozen")
     results = {(build, how): [] for how in ways for build in builds}
     for _ in range(RUNS):
         for build in builds:
@@ -327,8 +333,8 @@ def offer(pool, rate, seconds):
     """Begins puts at a fixed rate, whether earlier ones have ended or not. Returns futures of their begin, end and status."""
     def timed(node):
         begin = time.time()
-        status, _ = put(node, timeout=60)
-        return begin, time.time(), status
+        status, reply = put(node, timeout=60)
+        return begin, time.time(), "503 SlowDown" if "SlowDown" in reply else str(status)
 
     begin = time.time()
     puts = []
@@ -345,27 +351,35 @@ def overload(builds):
             time.sleep(20)  # for Java's compiler
         for process in group.processes.values():
             limit_processor(stack, process)
-        with Writers(NODES * 8, 0) as writers:
-            time.sleep(20)
-        capacity = sum(status == 200 for _, _, _, status, _ in writers.done) / 20
+        with Writers(NODES * 96, 0.2) as writers:  # puts share fsyncs and log entries, so few writers would not use the nodes fully
+            time.sleep(30)
+        capacity = sum(status == 200 and end > time.time() - 15 for _, _, end, status, _ in list(writers.done)) / 15
         print(f"the nodes take {capacity:.0f} puts a second; load {os.getloadavg()[0]:.1f}", flush=True)
         begin = time.time()
-        excess = offer(pool, 2 * capacity, 20)
+        excess = offer(pool, OVERLOAD * capacity, 30)
         leader, *followers = group.roles()
+        cut_at = time.time()
         for follower in followers:
             cut(leader, follower)
-        excess += offer(pool, 2 * capacity, 20)
+        partitioned = offer(pool, OVERLOAD * capacity, 20)
         heal()
         healed = time.time()
         normal = offer(pool, capacity / 2, 45)
-        excess, normal = ([each.result() for each in puts] for puts in (excess, normal))
-        for status in sorted({status for _, _, status in excess}):
-            took = [end - start for start, end, each in excess if each == status]
-            print(f"under overload, {len(took)} puts got the status {status}, after {statistics.median(took):.1f} s in the median")
-        shares = [statistics.mean(status == 200 and end - start < 5 for start, end, status in normal if at <= start - healed < at + 5)
+        excess, partitioned, normal = ([each.result() for each in puts] for puts in (excess, partitioned, normal))
+        phases = {"under overload": [each for each in excess if each[1] < cut_at],
+                  "running at the cut": [each for each in excess if each[1] >= cut_at],
+                  "with the partition": partitioned}
+        for phase, puts in phases.items():
+            for status in sorted({status for _, _, status in puts}):
+                took = [end - start for start, end, each in puts if each == status]
+                print(f"{phase}, {len(took)} puts got the status {status}, after {statistics.median(took):.1f} s in the median, at most {max(took):.1f}")
+        shares = [statistics.mean(status == "200" and end - start < 5 for start, end, status in normal if at <= start - healed < at + 5)
                   for at in range(0, 45, 5)]
         print("puts that succeed within 5 s, for each 5 s of normal load:", *(f"{share:.0%}" for share in shares))
         print(f"{len(group.elections(begin))} elections; load {os.getloadavg()[0]:.1f}")
+        # A node needs some seconds to notice that it is behind, or cut off.
+        for puts in phases["under overload"], partitioned[len(partitioned) // 2:]:
+            require(statistics.median([end - start for start, end, status in puts if status != "200"] or [0]) <= 3, "excess puts are not rejected early")
         require(min(shares[6:]) >= 0.9, "the rate is not back at 90 % within 30 s")
 
 

@@ -4,23 +4,41 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileReplication;
+import io.filereplication.NodeId;
 import io.filereplication.cluster.FreePorts;
 import io.filereplication.log.Closer;
+import io.filereplication.manifest.ApplyOutcome;
+import io.filereplication.manifest.LogEntries;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerRpcWithProxy;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.CodeInjectionForTesting;
+import org.apache.ratis.util.PeerProxyMap;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -31,8 +49,8 @@ import org.junit.jupiter.api.io.TempDir;
 class PlannedStopIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String START_ELECTION = "RaftServerImpl.startLeaderElection";
-    /** The groups in which a leader has told a follower to take over. */
-    private static final Set<RaftGroupId> TRANSFERRED = ConcurrentHashMap.newKeySet();
+    /** The leaders that have told a follower to take over. */
+    private static final Set<RaftGroupMemberId> TRANSFERRED = ConcurrentHashMap.newKeySet();
 
     @TempDir
     Path directory;
@@ -49,12 +67,11 @@ class PlannedStopIT {
 
     @BeforeAll
     static void recordTransfers() {
-        CodeInjectionForTesting.put(
-                START_ELECTION,
-                (local, remote, arguments) ->
-                        TRANSFERRED.add(ProtoUtils.toRaftGroupId(((StartLeaderElectionRequestProto) arguments[0])
-                                .getServerRequest()
-                                .getRaftGroupId())));
+        CodeInjectionForTesting.put(START_ELECTION, (local, remote, arguments) -> {
+            RaftRpcRequestProto request = ((StartLeaderElectionRequestProto) arguments[0]).getServerRequest();
+            return TRANSFERRED.add(RaftGroupMemberId.valueOf(
+                    RaftPeerId.valueOf(request.getRequestorId()), ProtoUtils.toRaftGroupId(request.getRaftGroupId())));
+        });
     }
 
     @AfterAll
@@ -71,41 +88,82 @@ class PlannedStopIT {
     @Test
     void theLeaderOfAFileGroupHandsOver() throws Exception {
         try (Closer closer = new Closer("nodes")) {
-            List<FileReplicationNode> nodes = new ArrayList<>();
-            for (RaftPeer peer : peers) {
-                nodes.add(closer.add(FileReplicationNode.newBuilder()
-                        .setPeer(peer)
-                        .setGroup(group)
-                        .setStorageRoot(directory.resolve(peer.getId() + "/files"))
-                        .setRaftDirectory(directory.resolve(peer.getId() + "/raft"))
-                        .setSecrets(secrets)
-                        .build()));
-                nodes.get(nodes.size() - 1).start();
-            }
-            nodes.forEach(node -> awaitCurrent(node.files()));
-            FileReplicationNode leader = await().atMost(TIMEOUT)
-                    .until(() -> leader(nodes), found -> !found.isEmpty())
-                    .get(0);
+            List<FileReplicationNode> nodes = startNodes(closer);
+            FileReplicationNode leader = awaitLeader(nodes, FileReplicationNode::server);
+
+            checkThatOnlyAConnectionWithoutRepliesIsReplaced(leader, nodes);
 
             leader.close();
 
-            await().atMost(TIMEOUT).until(() -> TRANSFERRED.contains(group.getGroupId()));
+            await().atMost(TIMEOUT).until(() -> TRANSFERRED.contains(member(leader.server())));
             nodes.remove(leader);
             nodes.forEach(node -> awaitCurrent(node.files()));
         }
     }
 
-    private List<FileReplicationNode> leader(List<FileReplicationNode> nodes) throws Exception {
-        for (FileReplicationNode node : nodes) {
-            if (node.server().getDivision(group.getGroupId()).getInfo().isLeaderReady()) {
-                return List.of(node);
+    /** Ratis holds this lock while it waits for a disk. */
+    @Test
+    void aLeaderWhoseServerHangsStillClosesItsFiles() throws Exception {
+        try (Closer closer = new Closer("nodes")) {
+            FileReplicationNode leader = awaitLeader(startNodes(closer), FileReplicationNode::server);
+            FileReplication files = leader.files();
+            RaftServer.Division lock = leader.server().getDivision(group.getGroupId());
+            CompletableFuture<Void> closed;
+
+            synchronized (lock) {
+                closed = CompletableFuture.runAsync(leader::close, task -> new Thread(task).start());
+                // Less than the time after which a call fails by itself.
+                await().atMost(Duration.ofSeconds(25))
+                        .untilAsserted(() -> assertThat(files.awaitCurrent())
+                                .failsWithin(Duration.ofSeconds(1))
+                                .withThrowableThat()
+                                .withMessageContaining("is closed"));
             }
+
+            assertThat(closed).succeedsWithin(TIMEOUT);
         }
-        return List.of();
+    }
+
+    private List<FileReplicationNode> startNodes(Closer closer) throws Exception {
+        List<FileReplicationNode> nodes = new ArrayList<>();
+        for (RaftPeer peer : peers) {
+            nodes.add(closer.add(FileReplicationNode.newBuilder()
+                    .setPeer(peer)
+                    .setGroup(group)
+                    .setStorageRoot(directory.resolve(peer.getId() + "/files"))
+                    .setRaftDirectory(directory.resolve(peer.getId() + "/raft"))
+                    .setSecrets(secrets)
+                    .build()));
+            nodes.get(nodes.size() - 1).start();
+        }
+        nodes.forEach(node -> awaitCurrent(node.files()));
+        return nodes;
+    }
+
+    private static void checkThatOnlyAConnectionWithoutRepliesIsReplaced(
+            FileReplicationNode leader, List<FileReplicationNode> nodes) throws Exception {
+        List<RaftServer> followers = nodes.stream()
+                .filter(node -> !node.equals(leader))
+                .map(FileReplicationNode::server)
+                .toList();
+        RaftPeerId peer = followers.get(0).getId();
+        assertThat(isReplacedOnReturn(followers.get(1), peer)).isTrue();
+        // On a busy machine, a reply can be late.
+        await().atMost(TIMEOUT).until(() -> !isReplacedOnReturn(leader.server(), peer));
+    }
+
+    private static boolean isReplacedOnReturn(RaftServer server, RaftPeerId peer) throws Exception {
+        PeerProxyMap<?> connections = ((RaftServerRpcWithProxy<?, ?>) server.getServerRpc()).getProxies();
+        Object before = connections.getProxy(peer);
+        ManualScheduler time = new ManualScheduler();
+        new StaleConnectionFix(time).onReturn(server, peer);
+        time.runAll();
+        return !connections.getProxy(peer).equals(before);
     }
 
     @Test
-    void theLeadershipOfAnApplicationsGroupIsNotMoved() throws Exception {
+    void theLeaderOfAnApplicationsGroupHandsOverOnlyIfItsManifestHasStopped() throws Exception {
+        RaftGroupMemberId closed;
         try (Closer closer = new Closer("servers")) {
             List<FilesInsideServer> servers = new ArrayList<>();
             for (RaftPeer peer : peers) {
@@ -113,19 +171,50 @@ class PlannedStopIT {
                         peer, group, directory.resolve(peer.getId().toString()), secrets, new RaftProperties())));
             }
             servers.forEach(server -> awaitCurrent(server.files()));
+            FilesInsideServer outdated = awaitLeader(servers, PlannedStopIT::serverOf);
+            Manifest manifest = outdated.stateMachine().files();
+            ByteString ofNewerBuild =
+                    LogEntryProto.parseFrom(LogEntries.open(NodeId.of("n4"), UUID.randomUUID(), 0)).toBuilder()
+                            .setFormat(LogEntries.FORMAT + 1)
+                            .build()
+                            .toByteString();
 
-            for (FilesInsideServer server : servers) {
-                if (server.stateMachine()
-                        .getServer()
-                        .get()
-                        .getDivision(group.getGroupId())
-                        .getInfo()
-                        .isLeader()) {
-                    server.close();
-                    break;
-                }
-            }
+            assertThat(manifest.apply(manifest.appliedIndex() + 1, ofNewerBuild))
+                    .isInstanceOf(ApplyOutcome.Stopped.class);
+
+            await().atMost(TIMEOUT).until(() -> TRANSFERRED.contains(member(serverOf(outdated))));
+            servers.remove(outdated);
+            FilesInsideServer leader = awaitLeader(servers, PlannedStopIT::serverOf);
+            closed = member(serverOf(leader));
+            leader.close();
         }
-        assertThat(TRANSFERRED).doesNotContain(group.getGroupId());
+
+        assertThat(TRANSFERRED).doesNotContain(closed);
+    }
+
+    private static RaftServer serverOf(FilesInsideServer server) {
+        return server.stateMachine().getServer().join();
+    }
+
+    private RaftGroupMemberId member(RaftServer server) {
+        return RaftGroupMemberId.valueOf(server.getId(), group.getGroupId());
+    }
+
+    private <T> T awaitLeader(List<T> nodes, Function<T, RaftServer> server) {
+        return await().atMost(TIMEOUT)
+                .until(
+                        () -> {
+                            for (T node : nodes) {
+                                if (server.apply(node)
+                                        .getDivision(group.getGroupId())
+                                        .getInfo()
+                                        .isLeaderReady()) {
+                                    return Optional.of(node);
+                                }
+                            }
+                            return Optional.<T>empty();
+                        },
+                        Optional::isPresent)
+                .orElseThrow();
     }
 }

@@ -68,7 +68,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
     /** A proposal is repeated for this long under one call id, so that a slow leader appends it once. */
     private static final Duration PROPOSAL_TIMEOUT = Duration.ofSeconds(10);
     /** Pauses between the requests of a proposal to one leader. A new leader ends the pause. */
-    private static final Backoff RETRIES = new Backoff(Duration.ofMillis(10), Duration.ofMillis(250));
+    private static final Backoff RETRIES = new Backoff(Duration.ofMillis(10), Duration.ofMillis(100));
 
     private static final long LEADER_POLL_MILLIS = 10;
     /** A timeout replaces a connection that has had no reply for this long. Grows with each replacement, until a reply comes. */

@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -35,6 +36,7 @@ public final class Reachability {
     private final MemberTransport voters;
     private final Function<NodeId, CompletableFuture<?>> dataPort;
     private final BooleanSupplier mayLead;
+    private final Consumer<NodeId> onReturn;
 
     /** Guarded by this object, like the fields of its values. */
     private final Map<NodeId, Peer> peers = new TreeMap<>();
@@ -85,16 +87,19 @@ public final class Reachability {
     /**
      * @param voters the other voters; none while this node takes no part
      * @param dataPort connects to the data port of a voter. Must not block
+     * @param onReturn gets a voter whose blocked Raft port has responded. Must not block
      */
     public Reachability(
             NodeId self,
             MemberTransport voters,
             Function<NodeId, CompletableFuture<?>> dataPort,
-            BooleanSupplier mayLead) {
+            BooleanSupplier mayLead,
+            Consumer<NodeId> onReturn) {
         this.self = self;
         this.voters = voters;
         this.dataPort = dataPort;
         this.mayLead = mayLead;
+        this.onReturn = onReturn;
     }
 
     /** Begins the next round. Call this once a second. */
@@ -116,9 +121,14 @@ public final class Reachability {
         all.forEach((id, peer) -> {
             if (beginProbe(peer.raft)) {
                 var unused = request(id).whenComplete((report, failure) -> {
+                    boolean hasReturned;
                     synchronized (this) {
+                        hasReturned = failure == null && peer.raft.isBlocked();
                         endProbe(peer.raft, failure);
                         peer.report = failure == null ? report : peer.report;
+                    }
+                    if (hasReturned) {
+                        onReturn.accept(id);
                     }
                 });
             }

@@ -48,6 +48,9 @@ public final class Succession {
     public interface Raft {
         boolean isLeader();
 
+        /** Ratis transfers the leadership only to such a voter. */
+        boolean hasHighestPriority(NodeId voter);
+
         /** The highest log index that {@code voter} knows to be committed, or -1. */
         long commitIndex(NodeId voter);
 
@@ -86,7 +89,7 @@ public final class Succession {
         int needed = Math.max(
                 reachability.possibleLinks() + 1, (reachability.others().size() + 1) / 2);
         return reachability.reports().stream()
-                .filter(report -> report.mayLead() && report.links() >= needed)
+                .filter(report -> report.mayLead() && report.links() >= needed && raft.hasHighestPriority(report.id()))
                 .max(Comparator.comparingInt(ReachReport::links)
                         .thenComparingLong(report -> raft.commitIndex(report.id())))
                 .map(ReachReport::id)
@@ -123,6 +126,7 @@ public final class Succession {
     private Optional<NodeId> best(Map<NodeId, Optional<ReachReport>> voters) {
         return voters.entrySet().stream()
                 .filter(voter -> voter.getValue().map(ReachReport::mayLead).orElse(true))
+                .filter(voter -> raft.hasHighestPriority(voter.getKey()))
                 .max(Comparator.comparingInt((Map.Entry<NodeId, Optional<ReachReport>> voter) ->
                                 voter.getValue().map(ReachReport::links).orElse(-1))
                         .thenComparingLong(voter -> raft.commitIndex(voter.getKey())))

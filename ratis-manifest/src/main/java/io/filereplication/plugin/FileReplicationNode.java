@@ -599,6 +599,9 @@ public final class FileReplicationNode implements AutoCloseable {
             settings.setIfUnset(
                     RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY,
                     RaftServerConfigKeys.Rpc.timeoutMin(settings).toLong(TimeUnit.MILLISECONDS) + "ms");
+            // By default, a leader that has had 30 errors pauses 5 s after each message, also after the first ones that
+            // a returning member gets.
+            settings.setIfUnset(RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms,10, 1s,1000000000");
             if (!Epoll.isAvailable()) {
                 // As with noexec on the temporary directory. Ratis would fall back too, but with a stack trace in the
                 // log.

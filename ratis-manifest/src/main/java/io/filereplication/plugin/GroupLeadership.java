@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -22,7 +23,7 @@ import org.apache.ratis.server.RaftServer;
 
 /**
  * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains the manifest, the group
- * belongs to the application: it gets no probes, and its leadership is never moved.
+ * belongs to the application: it gets no probes, and only a leader whose manifest has stopped hands over.
  */
 final class GroupLeadership implements Succession.Raft {
     /** Ratis rejects writes until a transfer ends. */
@@ -32,11 +33,15 @@ final class GroupLeadership implements Succession.Raft {
     private final GroupRaft raft;
     private final Reachability reachability;
     private final Succession succession;
+    /** Closing the group does not wait for this thread. */
+    private final Executor transfers;
+
     private volatile boolean isStopping;
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         this.context = context;
         this.raft = raft;
+        transfers = context.node().applicationThreads().newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
                 MemberTransport.of(context.self(), this::probedVoters, raft.client()::send),
@@ -44,11 +49,12 @@ final class GroupLeadership implements Succession.Raft {
                 () -> !isStopping
                         && manifest.stopped() == null
                         && raft.termReport() != null
-                        && raft.health().problem().isEmpty());
+                        && raft.health().problem().isEmpty(),
+                this::onReturn);
         succession = new Succession(reachability, this, context.newLog());
     }
 
-    boolean isOfApplication() {
+    private boolean isOfApplication() {
         return context.settings().manifest() != null;
     }
 
@@ -67,6 +73,13 @@ final class GroupLeadership implements Succession.Raft {
         return address == null
                 ? CompletableFuture.completedFuture(null)
                 : context.node().portProbes().connect(address);
+    }
+
+    private void onReturn(NodeId voter) {
+        RaftServer server = context.server().get();
+        if (server != null) {
+            context.node().staleConnections().onReturn(server, RaftIds.peerId(voter));
+        }
     }
 
     Reachability reachability() {
@@ -97,6 +110,14 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     @Override
+    public boolean hasHighestPriority(NodeId voter) {
+        RaftPeer peer = raft.members().peer(voter);
+        return peer != null
+                && raft.members().peers(RaftPeerRole.FOLLOWER).stream()
+                        .allMatch(other -> other.getPriority() <= peer.getPriority());
+    }
+
+    @Override
     public long commitIndex(NodeId voter) {
         RaftServer.Division division = context.division();
         return division == null
@@ -108,13 +129,20 @@ final class GroupLeadership implements Succession.Raft {
                         .orElse(-1);
     }
 
-    /** Calls the server directly, because a firewall may also block this node's connections to itself. */
+    /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */
     @Override
     public CompletableFuture<?> transferTo(NodeId successor) {
+        return CompletableFuture.completedFuture(successor)
+                .thenComposeAsync(this::requestTransfer, transfers)
+                .orTimeout(2 * TRANSFER_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    /** Calls the server directly, because a firewall may also block this node's connections to itself. */
+    private CompletableFuture<Void> requestTransfer(NodeId successor) {
         RaftServer server = context.server().get();
         try {
-            if (server == null || !isLeader()) {
-                throw new IOException("This node does not lead a group that has only files");
+            if (server == null) {
+                throw new IOException("The server has not started");
             }
             return server.transferLeadershipAsync(new TransferLeadershipRequest(
                             ClientId.randomId(),
@@ -127,9 +155,8 @@ final class GroupLeadership implements Succession.Raft {
                         if (!reply.isSuccess()) {
                             throw new CompletionException(reply.getException());
                         }
-                    })
-                    .orTimeout(2 * TRANSFER_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
-        } catch (IOException | RuntimeException e) {
+                    });
+        } catch (IOException e) {
             return CompletableFuture.failedFuture(e);
         }
     }

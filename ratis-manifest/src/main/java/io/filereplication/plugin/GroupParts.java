@@ -154,7 +154,7 @@ final class GroupParts implements AutoCloseable {
         LeaderDuties duties = new LeaderDuties(
                 manifest,
                 context::isLeader,
-                leadership.isOfApplication() ? Set::of : raft.members()::voters,
+                raft.members()::voters,
                 upgrade,
                 successor -> leadership.transferTo(successor).join(),
                 files.clientScheduler(),

@@ -13,6 +13,7 @@ import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.workaround.PrivateAccess;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
@@ -46,6 +47,7 @@ final class SharedParts implements AutoCloseable {
     private final NodeMetrics metrics;
     private final Scheduler probeThreads;
     private final PortProbes portProbes;
+    private final StaleConnectionFix staleConnections;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
@@ -83,6 +85,7 @@ final class SharedParts implements AutoCloseable {
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
             portProbes = new PortProbes(probeThreads);
+            staleConnections = new StaleConnectionFix(probeThreads);
             isComplete = true;
         } finally {
             if (!isComplete) {
@@ -171,6 +174,10 @@ final class SharedParts implements AutoCloseable {
 
     PortProbes portProbes() {
         return portProbes;
+    }
+
+    StaleConnectionFix staleConnections() {
+        return staleConnections;
     }
 
     NodeMetrics metrics() {

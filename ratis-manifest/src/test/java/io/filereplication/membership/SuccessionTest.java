@@ -27,6 +27,8 @@ final class SuccessionTest {
     private final Set<Route> blocked = new HashSet<>();
     private final Set<Integer> older = new HashSet<>();
     private final Set<Integer> unfit = new HashSet<>();
+    private final Set<Integer> lowPriority = new HashSet<>();
+    private final List<Route> returns = new ArrayList<>();
     private final List<Integer> transfers = new ArrayList<>();
     private final Random random = new Random(1);
     private int leader = 1;
@@ -54,8 +56,12 @@ final class SuccessionTest {
 
         Node(int self) {
             this.self = self;
-            reachability =
-                    new Reachability(id(self), this, voter -> connect(voter, Port.DATA), () -> !unfit.contains(self));
+            reachability = new Reachability(
+                    id(self),
+                    this,
+                    voter -> connect(voter, Port.DATA),
+                    () -> !unfit.contains(self),
+                    voter -> returns.add(new Route(self, number(voter), Port.RAFT)));
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
         }
 
@@ -84,6 +90,11 @@ final class SuccessionTest {
         @Override
         public boolean isLeader() {
             return leader == self;
+        }
+
+        @Override
+        public boolean hasHighestPriority(NodeId voter) {
+            return !lowPriority.contains(number(voter));
         }
 
         @Override
@@ -215,6 +226,33 @@ final class SuccessionTest {
         pass(8);
 
         assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void aVoterWithALowerPriorityIsNotChosen() {
+        lowPriority.add(3);
+        start(3);
+        assertThat(nodes.get(1).succession.resign()).isCompleted();
+        block(1, 2);
+        block(3, 2);
+
+        pass(100);
+
+        assertThat(transfers).containsExactly(2, 1);
+    }
+
+    @Test
+    void theReturnOfAVoterIsReportedOnceAndOnlyAfterALongSilence() {
+        start(3);
+        for (int rounds : List.of(1, 2, 30)) {
+            block(1, 2);
+            pass(rounds);
+            assertThat(returns).isEmpty();
+            blocked.clear();
+            pass(5);
+        }
+
+        assertThat(returns).containsExactly(new Route(1, 2, Port.RAFT));
     }
 
     @Test

@@ -41,6 +41,7 @@ import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicy;
 import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -437,6 +438,17 @@ class FileReplicationNodeTest {
         try (FileReplicationNode node = builder().setProperties(fast).build()) {
             assertThat(RaftServerConfigKeys.Rpc.timeoutMin(node.server().getProperties()))
                     .isEqualTo(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_DEFAULT);
+        }
+    }
+
+    @Test
+    void aLeaderPausesOnlyASecondForAMemberThatWasAwayForLong() throws Exception {
+        try (FileReplicationNode node = builder().build()) {
+            RetryPolicy pauses = RetryPolicy.parse(
+                    RaftServerConfigKeys.Log.Appender.retryPolicy(node.server().getProperties()), "pauses");
+
+            assertThat(pauses.handleAttemptFailure(() -> 100_000).getSleepTime().toLong(TimeUnit.MILLISECONDS))
+                    .isBetween(500L, 1_500L);
         }
     }
 
