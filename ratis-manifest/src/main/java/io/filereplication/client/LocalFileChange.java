@@ -8,6 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.Lsn;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
@@ -234,6 +235,20 @@ final class LocalFileChange implements FileChange {
         keep(source, target, target.equals(source.path()));
         draft.copy(source, target, node.clock().instant(), attributes);
         return this;
+    }
+
+    /** See {@link LocalFileReplication#putFrom}. */
+    boolean putFrom(FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        // Any other copy reads and verifies its source.
+        boolean isLinked = target.equals(source.path()) && source.sizeBytes() > PrefixDigests.CHUNK_BYTES;
+        if (isLinked
+                && !(node.files().rehash(source, bytes -> {}) && node.files().isPublished(source))) {
+            return false;
+        }
+        copy(source, target, attributes);
+        reused.remove(target);
+        return true;
     }
 
     @Override

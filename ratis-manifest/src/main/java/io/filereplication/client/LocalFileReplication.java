@@ -79,6 +79,15 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         return new LocalFileChange(pending, node);
     }
 
+    /**
+     * Adds a put to one of this node's changes, and takes its bytes from the registered file {@code source}. In contrast to a copy, every
+     * holder hashes what it promises. Returns false if this node's copy is damaged, so that the caller must supply the bytes.
+     */
+    public static boolean putFrom(FileChange change, FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        return ((LocalFileChange) change).putFrom(source, target, attributes);
+    }
+
     @Override
     public FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {

@@ -300,6 +300,22 @@ class SyncCommandTest {
         assertThat(entries()).map(entry -> entry.get("attributes").toString()).containsOnly("{\"tier\":\"cold\"}");
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"--copies=1", "--attribute=tier=cold"})
+    void aPutOfEqualBytesIsNotAcknowledgedOnADamagedCopy(String option) throws Exception {
+        byte[] bytes = new byte[(1 << 20) + 1];
+        Files.write(source.resolve("large"), bytes);
+        sync().succeeds();
+        byte[] damaged = bytes.clone();
+        damaged[7] = 1;
+        FileTime time = Files.getLastModifiedTime(published("large"));
+        Files.setLastModifiedTime(Files.write(published("large"), damaged), time);
+
+        tree("", "put", "-r", option).succeeds();
+
+        assertThat(Files.mismatch(published("large"), source.resolve("large"))).isEqualTo(-1);
+    }
+
     @Test
     void aListKeepsItsOrderAndMayBeEmpty() throws Exception {
         write("a", "m", "z");

@@ -85,6 +85,8 @@ final class SourcesTest {
         node.others.put(OTHER, HoldAnswer.held(Long.MAX_VALUE, large.length));
 
         try (FileChange change = node.files.change()) {
+            assertThat(LocalFileReplication.putFrom(change, source, FilePath.of("sync"), Attributes.NONE))
+                    .isTrue();
             change.put(FilePath.of("put"), Channels.newChannel(new ByteArrayInputStream(large)), Attributes.NONE)
                     .copy(source, FilePath.of("copy"), Attributes.NONE)
                     .copyInBackground(source, FilePath.of("later"), Attributes.NONE)
@@ -94,7 +96,7 @@ final class SourcesTest {
 
         assertThat(node.toHold)
                 .map(file -> file.path() + " " + file.mayTrust())
-                .containsExactlyInAnyOrder("put false", "copy true", "later true", "target true");
+                .containsExactlyInAnyOrder("put false", "sync false", "copy true", "later true", "target true");
     }
 
     /** The entry keeps its origin, so this node drops the bytes. It may learn of that entry only with its own change. */

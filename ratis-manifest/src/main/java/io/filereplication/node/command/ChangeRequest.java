@@ -212,10 +212,9 @@ final class ChangeRequest {
                 // Only a move needs no free space.
                 change.move(same, path).attributes(path, attributes);
                 toDelete.remove(same.path());
-            } else {
-                change.copy(same, path, attributes);
+                return true;
             }
-            return true;
+            return LocalFileReplication.putFrom(change, same, path, attributes);
         } catch (StorageException | FileNotLocalException | FileNotRegisteredException | ChangeRefusedException e) {
             return false;
         }
