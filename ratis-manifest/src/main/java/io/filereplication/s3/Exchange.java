@@ -108,6 +108,8 @@ final class Exchange implements Operations.Caller, Documents.Holder {
                 Workers.now(() -> {
                     Signature verified = verify();
                     signature = verified;
+                    // Spares the wait below. With a bucket in the host name, only admit may know that this is a put.
+                    requireCapacity();
                     return shared.operations().awaitCurrent().thenApply(current -> verified);
                 }),
                 verified -> {
@@ -154,12 +156,16 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         operation.requireSupported(request);
         key.authorize(operation, request);
         Payload payload = new Payload(request, operation, verified);
-        if (operation.storesBody()) {
-            shared.backlog().requireCapacity();
-        }
+        requireCapacity();
         boolean isInMemory =
                 !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes()));
         return new Admitted(request, key, payload, isInMemory);
+    }
+
+    private void requireCapacity() throws S3Exception {
+        if (operation.storesBody()) {
+            shared.backlog().requireCapacity();
+        }
     }
 
     private boolean reservePut(long bytes) {

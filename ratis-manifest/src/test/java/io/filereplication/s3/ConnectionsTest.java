@@ -77,6 +77,9 @@ class ConnectionsTest extends WithEndpoint {
 
             eventually(
                     () -> s3.call("PUT", "/sales/b").body("1").send().outcome().equals("503 SlowDown"));
+            s3.current = CompletableFuture::new;
+            assertThat(send("PUT", "/sales/b").outcome()).isEqualTo("503 SlowDown");
+            s3.current = () -> CompletableFuture.completedFuture(null);
             assertThat(send("GET", "/sales/a").status()).isEqualTo(200);
             assertThat(send("DELETE", "/sales/a").status()).isEqualTo(204);
 
