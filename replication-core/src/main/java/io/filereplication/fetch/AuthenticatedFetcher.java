@@ -263,9 +263,9 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     @Override
-    public List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId needed)
+    public List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId lease)
             throws FetchException, InterruptedException {
-        ResponseMessage reply = callAndRecordFailure(peer, session -> session.snapshots(needed));
+        ResponseMessage reply = callAndRecordFailure(peer, session -> session.snapshots(lease));
         if (reply instanceof ResponseMessage.Offered offered) {
             return offered.snapshots();
         }

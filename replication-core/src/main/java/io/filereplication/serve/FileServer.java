@@ -236,7 +236,7 @@ public final class FileServer implements AutoCloseable {
                 return hold(request, holder, out);
             }
             if (kind == MessageKind.SNAPSHOTS && snapshots != null) {
-                return offer(request, snapshots.offered(peer, request.neededSnapshot()), out);
+                return offer(request, snapshots.offered(peer, request.lease()), out);
             }
             log.failure(LOG, "a request of {} was refused: this server does not answer the kind {}", peer, kind);
         } catch (WireException e) {

@@ -1,9 +1,9 @@
 package io.filereplication.snapshot;
 
-import io.filereplication.fetch.Stripes;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
+import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
@@ -12,19 +12,23 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.ResumableFile;
-import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.Stripes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
-import java.util.ArrayDeque;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongConsumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,7 +38,7 @@ import org.slf4j.LoggerFactory;
  * that offer the snapshot, and small ones share one. If a member fails, the next one sends the rest. The attempt
  * ends when each file is here or was rejected by all members.
  *
- * <p>Thread-safe.
+ * <p>Thread-safe. {@link #best} and {@link #run} block, and leave nothing running.
  */
 final class Attempt {
     /** Number of exchanges at a time. */
@@ -44,27 +48,30 @@ final class Attempt {
     /** Maximum size of the small files in one exchange. */
     private static final long BATCH_BYTES = 16 << 20;
 
+    /** Number of offers whose lists are compared. */
+    private static final int MAX_COMPARED = 8;
+
+    private static final double CLEARLY_FEWER = 0.9;
+
     private final SnapshotOffer offer;
     private final SnapshotStore store;
     private final Fetcher fetcher;
-    private final OfferRequests members;
+    private final Supplier<Offers> offers;
     private final Scheduler scheduler;
     private final NodeLog log;
+    private final BooleanSupplier isCancelled;
+    private final LongConsumer onReceived;
 
     /** Bytes of the snapshot that are here. */
     private final AtomicLong here = new AtomicLong();
     /** Bytes that came from members. */
     private final AtomicLong received = new AtomicLong();
 
-    private volatile List<SnapshotFile> files = List.of();
-    private volatile boolean isCancelled;
-    private volatile boolean isIncomplete;
+    /** A failure of this node's disk, which ends all exchanges. */
     private volatile @Nullable StorageException failure;
 
     // Everything below is guarded by this.
 
-    private final Deque<List<SnapshotFile>> jobs = new ArrayDeque<>();
-    private int workers;
     /** The number of exchanges with each member. */
     private final Map<NodeId, Integer> exchanges = new TreeMap<>();
 
@@ -72,57 +79,23 @@ final class Attempt {
 
     private final Map<NodeId, String> reasons = new TreeMap<>();
 
-    Attempt(
-            SnapshotOffer offer,
-            SnapshotStore store,
-            Fetcher fetcher,
-            OfferRequests members,
-            Scheduler scheduler,
-            NodeLog log) {
+    /** The parts that all attempts of a download share. */
+    record Parts(SnapshotStore store, Fetcher fetcher, Supplier<Offers> offers, Scheduler scheduler, NodeLog log) {}
+
+    /** Workers call {@code isCancelled} between chunks, and {@code onReceived} with the bytes of each. */
+    Attempt(SnapshotOffer offer, Parts parts, BooleanSupplier isCancelled, LongConsumer onReceived) {
         this.offer = offer;
-        this.store = store;
-        this.fetcher = fetcher;
-        this.members = members;
-        this.scheduler = scheduler;
-        this.log = log;
+        this.store = parts.store();
+        this.fetcher = parts.fetcher();
+        this.offers = parts.offers();
+        this.scheduler = parts.scheduler();
+        this.log = parts.log();
+        this.isCancelled = isCancelled;
+        this.onReceived = onReceived;
     }
 
     SnapshotOffer offer() {
         return offer;
-    }
-
-    /** The file with the names of the snapshot's files. */
-    static SnapshotFile listOf(SnapshotOffer offer) {
-        return new SnapshotFile("files of snapshot " + offer.id(), offer.list(), offer.listBytes(), null);
-    }
-
-    /** The files of the snapshot, when its list is here. */
-    List<SnapshotFile> files() {
-        return files;
-    }
-
-    /** Ends the attempt soon. */
-    void cancel() {
-        isCancelled = true;
-    }
-
-    boolean isCancelled() {
-        return isCancelled;
-    }
-
-    private boolean isStopped() {
-        return isCancelled || failure != null;
-    }
-
-    /** Returns true if all files are here. */
-    boolean isComplete() {
-        return !isStopped() && !isIncomplete;
-    }
-
-    /** The failure of this node's disk that has ended the attempt, or null. */
-    @Nullable
-    StorageException failure() {
-        return failure;
     }
 
     long hereBytes() {
@@ -138,13 +111,46 @@ final class Attempt {
         return exchanges.keySet().stream().findFirst().orElse(null);
     }
 
-    /** Why members did not send files, for people. */
-    synchronized String reasons() {
-        return reasons.isEmpty() ? "no member could be asked" : reasons.toString();
+    /** The file with the names of the snapshot's files. */
+    private static SnapshotFile listOf(SnapshotOffer offer) {
+        return new SnapshotFile("files of snapshot " + offer.id(), offer.list(), offer.listBytes(), null);
+    }
+
+    private boolean isCancelled() {
+        return isCancelled.getAsBoolean() || Thread.currentThread().isInterrupted();
+    }
+
+    private boolean isStopped() {
+        return isCancelled() || failure != null;
+    }
+
+    /**
+     * Chooses one of these offers, which have the newest first. An interrupted download continues although there may be a newer snapshot by
+     * now, because always taking the newest never ends if snapshots are written faster than they travel. Otherwise the newest wins, unless clearly
+     * fewer bytes of an older one are missing here: databases write other files on each member, even for the same content.
+     */
+    static SnapshotOffer best(List<SnapshotOffer> useful, Parts parts) {
+        for (SnapshotOffer offer : useful) {
+            if (parts.store().has(listOf(offer).entry())) {
+                return offer;
+            }
+        }
+        SnapshotOffer best = useful.get(0);
+        if (useful.size() > 1 && parts.store().hasSnapshots()) {
+            long fewest = Long.MAX_VALUE;
+            for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
+                long missing = new Attempt(offer, parts, () -> false, bytes -> {}).missingBytes();
+                if (missing < fewest * CLEARLY_FEWER) {
+                    fewest = missing;
+                    best = offer;
+                }
+            }
+        }
+        return best;
     }
 
     /** Fetches the list, and returns the size of the files that are not here. {@link Long#MAX_VALUE} if that failed. */
-    long missingBytes() {
+    private long missingBytes() {
         try {
             return fetch(List.of(listOf(offer)))
                     ? store.missingBytes(listOf(offer).entry())
@@ -158,35 +164,29 @@ final class Attempt {
         }
     }
 
-    /** Fetches the list, copies the files that this node has, and starts workers for the others. {@code onEnd} runs once, when all of them have ended. */
-    void run(LocalCopies copies, Runnable onEnd) {
-        int count = 0;
-        try {
-            if (fetch(List.of(listOf(offer)))) {
-                files = store.begin(offer.id(), listOf(offer).entry());
-                copies.copy(files, this::isCancelled);
-                count = plan();
-            } else {
-                isIncomplete = true;
+    /**
+     * Fetches the list, copies the files that this node has, fetches the others, and creates {@code target} with all of them.
+     *
+     * @return the problem in words, or nothing if the snapshot is complete and durable
+     */
+    Optional<String> run(LocalCopies copies, Path target) {
+        boolean isComplete = succeeds(() -> {
+            if (!fetch(List.of(listOf(offer)))) {
+                return false;
             }
-        } catch (StorageException e) {
-            failure = e;
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            cancel();
-        } catch (RuntimeException e) {
-            failUnexpectedly(e);
-        }
-        if (count == 0) {
-            onEnd.run();
-        }
-        for (int i = 0; i < count; i++) {
-            scheduler.executeSoon(() -> work(onEnd));
-        }
+            List<SnapshotFile> files = store.begin(offer.id(), listOf(offer).entry());
+            copies.copy(files, this::isCancelled);
+            if (!fetchAll(plan(files)) || isStopped()) {
+                return false;
+            }
+            store.complete(offer.id(), files, target);
+            return true;
+        });
+        return isComplete ? Optional.empty() : Optional.of(explain());
     }
 
-    /** Divides the missing files into jobs. Returns the number of workers for them. */
-    private int plan() {
+    /** Divides the missing files into jobs, the largest first. */
+    private List<List<SnapshotFile>> plan(List<SnapshotFile> files) {
         Set<Sha256> planned = new HashSet<>();
         List<SnapshotFile> missing = files.stream()
                 .filter(file -> !store.has(file.entry()) && planned.add(file.sha256()))
@@ -194,62 +194,84 @@ final class Attempt {
                 .toList();
         here.set(offer.totalBytes()
                 - missing.stream().mapToLong(SnapshotFile::sizeBytes).sum());
+        List<List<SnapshotFile>> jobs = new ArrayList<>();
         List<SnapshotFile> batch = new ArrayList<>();
         long bytes = 0;
-        synchronized (this) {
-            for (SnapshotFile file : missing) {
-                boolean isSmall = file.sizeBytes() <= Fetcher.SMALL_FILE_BYTES;
-                if (!isSmall) {
-                    jobs.add(List.of(file));
-                    continue;
-                }
-                if (batch.size() == Fetcher.MAX_BATCH || bytes + file.sizeBytes() > BATCH_BYTES) {
-                    jobs.add(batch);
-                    batch = new ArrayList<>();
-                    bytes = 0;
-                }
-                batch.add(file);
-                bytes += file.sizeBytes();
+        for (SnapshotFile file : missing) {
+            if (file.sizeBytes() > Fetcher.SMALL_FILE_BYTES) {
+                jobs.add(List.of(file));
+                continue;
             }
-            if (!batch.isEmpty()) {
+            if (batch.size() == Fetcher.MAX_BATCH || bytes + file.sizeBytes() > BATCH_BYTES) {
                 jobs.add(batch);
+                batch = new ArrayList<>();
+                bytes = 0;
             }
-            workers = Math.min(EXCHANGES, jobs.size());
-            return workers;
+            batch.add(file);
+            bytes += file.sizeBytes();
         }
+        if (!batch.isEmpty()) {
+            jobs.add(batch);
+        }
+        return jobs;
     }
 
-    private void work(Runnable onEnd) {
-        try {
-            for (List<SnapshotFile> job = nextJob(); job != null; job = nextJob()) {
-                if (!fetch(job)) {
-                    isIncomplete = true;
-                }
+    /** Returns false if a file is still missing. */
+    private boolean fetchAll(List<List<SnapshotFile>> jobs) {
+        AtomicInteger done = new AtomicInteger();
+        scheduler.forEachLong(jobs, EXCHANGES, job -> {
+            if (!isStopped() && succeeds(() -> fetch(job))) {
+                done.incrementAndGet();
             }
+        });
+        return done.get() == jobs.size();
+    }
+
+    private interface Step {
+        boolean run() throws StorageException, InterruptedException;
+    }
+
+    /** Runs the step, and records its failure. */
+    private boolean succeeds(Step step) {
+        try {
+            return step.run();
         } catch (StorageException e) {
             failure = e;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            cancel();
         } catch (RuntimeException e) {
-            failUnexpectedly(e);
+            log.error(LOG, "the download of a snapshot failed unexpectedly", e);
+            failure = new StorageException("An unexpected failure: " + e, e);
         }
-        boolean isLast;
-        synchronized (this) {
-            isLast = --workers == 0;
-        }
-        if (isLast) {
-            onEnd.run();
-        }
+        return false;
     }
 
-    private void failUnexpectedly(RuntimeException e) {
-        log.error(LOG, "the download of a snapshot failed unexpectedly", e);
-        failure = new StorageException("An unexpected failure: " + e, e);
+    /** Logs why the snapshot is incomplete, and returns the sentence for the status. */
+    private String explain() {
+        SnapshotId id = offer.id();
+        StorageException cause = failure;
+        if (isCancelled()) {
+            return "The download of snapshot " + id + " was cancelled";
+        }
+        if (cause == null) {
+            String why = reasons();
+            log.failure(LOG, "some files of snapshot {} were not sent, and are asked for again: {}", id, why);
+            return "Some files of snapshot " + id + " were not sent: " + why;
+        }
+        if (cause.kind() == StorageException.Kind.NO_ROOM) {
+            log.failure(
+                    LOG,
+                    "snapshot {} does not fit on this disk: {}. Free some space, and the download goes on",
+                    id,
+                    cause.getMessage());
+            return "Snapshot " + id + " does not fit on this disk: " + cause.getMessage();
+        }
+        log.failure(LOG, "cannot store snapshot {}, will try again: {}", id, cause.getMessage());
+        return "Cannot store snapshot " + id + ": " + cause.getMessage();
     }
 
-    private synchronized @Nullable List<SnapshotFile> nextJob() {
-        return isStopped() ? null : jobs.poll();
+    private synchronized String reasons() {
+        return reasons.isEmpty() ? "no member could be asked" : reasons.toString();
     }
 
     // One job.
@@ -319,21 +341,19 @@ final class Attempt {
      * Returns the next source, or null if none is left. Members with the snapshot come first, and of those the one with the fewest
      * exchanges. Others may have some of the files.
      */
-    private @Nullable NodeId take(Set<NodeId> tried) {
-        Map<NodeId, List<SnapshotOffer>> offers = members.offers();
-        synchronized (this) {
-            NodeId best = offers.keySet().stream()
-                    .filter(peer -> !tried.contains(peer) && !unreachable.contains(peer))
-                    .min(Comparator.comparing((NodeId peer) ->
-                                    !offers.getOrDefault(peer, List.of()).contains(offer))
-                            .thenComparing(peer -> exchanges.getOrDefault(peer, 0)))
-                    .orElse(null);
-            if (best != null) {
-                tried.add(best);
-                exchanges.merge(best, 1, Integer::sum);
-            }
-            return best;
+    private synchronized @Nullable NodeId take(Set<NodeId> tried) {
+        Offers known = offers.get();
+        List<NodeId> sources = known.sources(offer);
+        NodeId best = known.responses().keySet().stream()
+                .filter(peer -> !tried.contains(peer) && !unreachable.contains(peer))
+                .min(Comparator.comparing((NodeId peer) -> !sources.contains(peer))
+                        .thenComparing(peer -> exchanges.getOrDefault(peer, 0)))
+                .orElse(null);
+        if (best != null) {
+            tried.add(best);
+            exchanges.merge(best, 1, Integer::sum);
         }
+        return best;
     }
 
     private synchronized void release(NodeId peer) {
@@ -345,12 +365,10 @@ final class Attempt {
         if (open.size() > 1) {
             return null;
         }
-        Map<NodeId, List<SnapshotOffer>> offers = members.offers();
         PartialFile partial = open.get(0).partial();
         synchronized (this) {
-            List<NodeId> others = offers.keySet().stream()
-                    .filter(other ->
-                            offers.getOrDefault(other, List.of()).contains(offer) && !reasons.containsKey(other))
+            List<NodeId> others = offers.get().sources(offer).stream()
+                    .filter(other -> !reasons.containsKey(other))
                     .toList();
             return Stripes.of(peer, others, partial.entry().sizeBytes() - partial.length());
         }
@@ -376,6 +394,7 @@ final class Attempt {
     private void countReceived(long bytes) {
         here.addAndGet(bytes);
         received.addAndGet(bytes);
+        onReceived.accept(bytes);
     }
 
     private void failed(NodeId peer, ResumableFile arriving, FetchException reason)

@@ -8,31 +8,27 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.SnapshotPeers;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Orders a checkpoint from one member, because a checkpoint is expensive. An <i>order</i> is a request for offers whose needed snapshot
- * has the largest possible term and the smallest useful index. A member accepts it by repeating that snapshot as its only offer.
+ * Orders a checkpoint from one member, because a checkpoint is expensive. An <i>order</i> is a request for offers with the lease
+ * {@link Lease#withOrder}. A member accepts it by repeating the lease as its only offer.
  *
  * <p>Used by one thread at a time. {@link CheckpointSource} is the other end.
  */
 final class CheckpointOrders {
     private static final Logger LOG = LoggerFactory.getLogger(CheckpointOrders.class);
-    private static final long ORDER_TERM = Long.MAX_VALUE;
 
     private final SnapshotPeers peers;
 
     /** The member that has accepted the last order. */
-    private volatile @Nullable NodeId writer;
+    private @Nullable NodeId writer;
 
     CheckpointOrders(SnapshotPeers peers) {
         this.peers = peers;
-    }
-
-    static boolean isOrder(SnapshotId needed) {
-        return needed.term() == ORDER_TERM;
     }
 
     /** The response of a member that accepts this order. */
@@ -43,11 +39,10 @@ final class CheckpointOrders {
     /**
      * Sends the order to one member after another, beginning with the one that has accepted the last order. Blocks.
      *
-     * @return the member that writes a checkpoint with at least this index, or null if all have declined
+     * @return the member that writes a checkpoint with at least this index, or nothing if all have declined
      */
-    @Nullable
-    NodeId send(long leastIndex, List<NodeId> members) {
-        SnapshotId order = new SnapshotId(ORDER_TERM, leastIndex);
+    Optional<NodeId> send(long leastIndex, List<NodeId> members) {
+        SnapshotId order = Lease.withOrder(leastIndex).id();
         List<NodeId> candidates = new ArrayList<>(members);
         NodeId last = writer;
         if (last != null && candidates.remove(last)) {
@@ -57,7 +52,7 @@ final class CheckpointOrders {
             try {
                 if (peers.snapshots(member, order).equals(acceptance(order))) {
                     writer = member;
-                    return member;
+                    return Optional.of(member);
                 }
             } catch (FetchException e) {
                 LOG.debug("{} did not respond to the order of a checkpoint", member, e);
@@ -66,6 +61,6 @@ final class CheckpointOrders {
                 break;
             }
         }
-        return null;
+        return Optional.empty();
     }
 }

@@ -110,25 +110,24 @@ public final class CheckpointSource implements SnapshotSource {
     }
 
     @Override
-    public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
-        if (needed == null || !CheckpointOrders.isOrder(needed)) {
-            List<SnapshotOffer> offers = stored.offered(member, needed);
-            recordInterest(member, needed == null || isDownload(needed, offers));
+    public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId lease) {
+        if (lease == null || !new Lease(lease).isOrder()) {
+            List<SnapshotOffer> offers = stored.offered(member, lease);
+            recordInterest(member, lease == null || isDownload(new Lease(lease), offers));
             return offers;
         }
-        long least = needed.index();
+        long least = lease.index();
         recordInterest(member, true);
-        List<SnapshotOffer> offers = stored.offered(member, new SnapshotId(0, least));
+        List<SnapshotOffer> offers = stored.offered(member, Lease.onLog(least).id());
         boolean isAccepted = offers.stream().anyMatch(offer -> offer.id().index() >= least)
                 || (database.appliedIndex() >= least && beginWriting(member, least));
-        return isAccepted ? CheckpointOrders.acceptance(needed) : List.of();
+        return isAccepted ? CheckpointOrders.acceptance(lease) : List.of();
     }
 
-    /** Returns false for the lease of a member that has its snapshot, and needs only the log. Before its choice, a download names no term. */
-    private static boolean isDownload(SnapshotId needed, List<SnapshotOffer> offers) {
-        return needed.term() == 0
-                ? needed.index() != Long.MAX_VALUE
-                : offers.stream().anyMatch(offer -> offer.id().equals(needed));
+    /** Returns false for the lease of a member that has its snapshot, and needs only the log. */
+    private static boolean isDownload(Lease lease, List<SnapshotOffer> offers) {
+        return lease.isBeforeChoice()
+                || offers.stream().anyMatch(offer -> offer.id().equals(lease.id()));
     }
 
     private synchronized void recordInterest(NodeId member, boolean needsSnapshot) {

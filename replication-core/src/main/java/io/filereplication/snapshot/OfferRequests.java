@@ -1,7 +1,6 @@
 package io.filereplication.snapshot;
 
 import io.filereplication.NodeId;
-import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.SnapshotPeers;
@@ -11,16 +10,15 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.TreeMap;
+import java.util.concurrent.Executor;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Requests the offers of all members, and remembers the last response of each. Thread-safe. */
+/** Requests the offers of all members, on workers, and collects the responses. Only the download's owner calls it, except {@link #offers}. */
 final class OfferRequests {
     /** Maximum number of parallel requests. */
     static final int MAX_PARALLEL = 8;
@@ -30,143 +28,103 @@ final class OfferRequests {
     private final SnapshotPeers peers;
     private final OfferFilter filter;
     private final Supplier<List<NodeId>> members;
-    private final Scheduler scheduler;
+    private final Scheduler workers;
+    private final Executor owner;
     private final NodeLog log;
     private final Runnable onResponse;
 
-    // Everything below is guarded by this.
-
-    private @Nullable SnapshotId needed;
-    /** Members whose request has not been sent yet. */
-    private final Deque<NodeId> waiting = new ArrayDeque<>();
-    /** Members that have not responded yet, including the waiting ones. */
+    /** Members that have not responded yet, including the unsent ones. */
     private final Set<NodeId> pending = new HashSet<>();
 
-    private final Map<NodeId, List<SnapshotOffer>> offers = new TreeMap<>();
-    private final Map<NodeId, String> responses = new TreeMap<>();
-    /** Members that have responded, and of which no offer was rejected. */
-    private final Set<NodeId> usable = new HashSet<>();
+    private final Deque<NodeId> unsent = new ArrayDeque<>();
+    private @Nullable Lease lease;
+    private volatile Offers offers = Offers.NONE;
 
-    private int workers;
-
-    /** {@code onResponse} runs after each response or failure, on a worker. */
+    /** {@code onResponse} runs on the owner after each response or failure. */
     OfferRequests(
             SnapshotPeers peers,
             OfferFilter filter,
             Supplier<List<NodeId>> members,
-            Scheduler scheduler,
+            Scheduler workers,
+            Executor owner,
             NodeLog log,
             Runnable onResponse) {
         this.peers = peers;
         this.filter = filter;
         this.members = members;
-        this.scheduler = scheduler;
+        this.workers = workers;
+        this.owner = owner;
         this.log = log;
         this.onResponse = onResponse;
     }
 
-    /**
-     * Sends a request to all members, except those that have not responded to the last one. Never blocks.
-     *
-     * @param lease this snapshot, and the log after it, stay on the members for 30 s; null: nothing
-     */
-    void send(@Nullable SnapshotId lease) {
-        List<NodeId> all = members.get();
-        int more;
-        synchronized (this) {
-            needed = lease;
-            all.stream().filter(pending::add).forEach(waiting::add);
-            more = Math.min(waiting.size(), MAX_PARALLEL - workers);
-            workers += more;
-        }
-        for (int i = 0; i < more; i++) {
-            scheduler.executeSoon(this::work);
+    /** Sends a request with this lease, or with none, to all members except those that have not responded to the last one. */
+    void send(@Nullable Lease next) {
+        lease = next;
+        members.get().stream().filter(pending::add).forEach(unsent::add);
+        sendMore();
+    }
+
+    private void sendMore() {
+        while (!unsent.isEmpty() && pending.size() - unsent.size() < MAX_PARALLEL) {
+            NodeId member = unsent.remove();
+            Lease sent = lease;
+            workers.executeSoon(() -> {
+                Offers.Response response = request(member, sent);
+                owner.execute(() -> responded(member, response));
+            });
         }
     }
 
-    private void work() {
-        for (NodeId member = next(); member != null; member = next()) {
-            send(member);
-            onResponse.run();
-        }
-    }
-
-    private synchronized @Nullable NodeId next() {
-        NodeId member = waiting.poll();
-        workers -= member == null ? 1 : 0;
-        return member;
-    }
-
-    private void send(NodeId member) {
-        SnapshotId lease;
-        synchronized (this) {
-            lease = needed;
-        }
-        List<SnapshotOffer> offered = List.of();
-        boolean isUsable = false;
-        String response = "an unexpected failure";
-        try {
-            List<SnapshotOffer> all = peers.snapshots(member, lease);
-            if (all.isEmpty()) {
-                response = "has no snapshot";
-                isUsable = true;
-            } else {
-                OfferFilter.Result selected = filter.select(member, all);
-                offered = selected.accepted();
-                isUsable = selected.rejection() == null;
-                response = Objects.requireNonNullElse(
-                        selected.rejection(), "has " + all.get(0).id());
-            }
-        } catch (FetchException e) {
-            response = PeerFailure.describe(e);
-            LOG.debug("{} did not say which snapshots it has", member, e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            response = "this node is closing";
-        } catch (RuntimeException e) {
-            log.error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
-        } finally {
-            synchronized (this) {
-                pending.remove(member);
-                offers.put(member, offered);
-                responses.put(member, response);
-                if (isUsable) {
-                    usable.add(member);
-                } else {
-                    usable.remove(member);
-                }
-            }
-        }
+    private void responded(NodeId member, Offers.Response response) {
+        pending.remove(member);
+        offers = offers.with(member, response);
+        sendMore();
+        onResponse.run();
     }
 
     /** Forgets all responses. */
-    synchronized void clear() {
-        offers.clear();
-        responses.clear();
-        usable.clear();
+    void clear() {
+        offers = Offers.NONE;
     }
 
     /** Returns true if no response is pending. */
-    synchronized boolean areComplete() {
+    boolean areComplete() {
         return pending.isEmpty();
     }
 
-    /** The offers of each member that has responded or failed. */
-    synchronized Map<NodeId, List<SnapshotOffer>> offers() {
-        return new TreeMap<>(offers);
+    /** The last response of each member. Any thread may call this. */
+    Offers offers() {
+        return offers;
     }
 
     /** The members whose checkpoint would probably be accepted, in the order of all members. */
     List<NodeId> usableMembers() {
-        List<NodeId> all = members.get();
-        synchronized (this) {
-            return all.stream().filter(usable::contains).toList();
-        }
+        return members.get().stream().filter(offers::isUsable).toList();
     }
 
-    /** The responses, for the log and the status. */
-    @Override
-    public synchronized String toString() {
-        return responses.isEmpty() ? "there is no other member" : responses.toString();
+    /** Runs on a worker. */
+    private Offers.Response request(NodeId member, @Nullable Lease sent) {
+        try {
+            List<SnapshotOffer> all = peers.snapshots(member, sent == null ? null : sent.id());
+            if (all.isEmpty()) {
+                return new Offers.Response(all, true, "has no snapshot");
+            }
+            OfferFilter.Result selected = filter.select(member, all);
+            return new Offers.Response(
+                    selected.accepted(),
+                    selected.rejection() == null,
+                    Objects.requireNonNullElse(
+                            selected.rejection(), "has " + all.get(0).id()));
+        } catch (FetchException e) {
+            LOG.debug("{} did not say which snapshots it has", member, e);
+            return Offers.Response.failed(PeerFailure.describe(e));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Offers.Response.failed("this node is closing");
+        } catch (RuntimeException | Error e) {
+            log.error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
+            return Offers.Response.failed("an unexpected failure");
+        }
     }
 }

@@ -9,14 +9,17 @@ import io.filereplication.fetch.SnapshotPeers;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.SerialExecutor;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -25,33 +28,29 @@ import org.slf4j.LoggerFactory;
 /**
  * Downloads a snapshot of another member's state machine when this member needs one.
  *
- * <p>A download goes through attempts. In each attempt it requests the offers of all members, chooses one, and fetches the files that
- * are not here. If some files cannot be fetched, it pauses and begins another attempt. Everything that is here by then counts.
- *
  * <pre>
- *   request offers   →  choose  →  fetch the list  →  fetch the files  →  ready
- *         ↑                               |                  |
- *         └───────────── pause ───────────┴──────────────────┘
+ *   Idle → Requesting → Choosing → Fetching → Ready
+ *           ↑      ↓                   ↓
+ *           │   Ordering → Pausing ←───┘
+ *           └─────────────────┘
  * </pre>
  *
- * <p>If snapshots exist only {@link #onDemand on demand} and no offer is useful, the download orders a checkpoint before it pauses.
+ * <p>{@link #forget} leads from each state to {@code Idle}. A {@link #need} for a newer snapshot than the chosen one leads back to {@code
+ * Requesting}. Files that have arrived count for each later attempt. Each request renews a {@link Lease}, so that the members retain the
+ * chosen snapshot and their logs after it.
  *
- * <p>Each request renews a <i>lease</i>: for 30 s, the members delete neither the chosen snapshot nor their logs after it.
- *
- * <p>Thread-safe. Uses at most {@link #WORKERS} workers of its scheduler at a time.
+ * <p>Thread-safe, and no method blocks. One serial executor, the <i>owner</i>, runs all transitions. A second one runs the blocking jobs, so a
+ * job begins only when the one before, which may be cancelled, has stopped writing to the store.
  */
 public final class SnapshotDownload {
-    /** The largest useful number of workers: one more syncs large files while they arrive. */
-    public static final int WORKERS = Attempt.EXCHANGES + OfferRequests.MAX_PARALLEL + 1;
+    /** The largest useful number of workers: one more is the owner, and one syncs large files while they arrive. */
+    public static final int WORKERS = Attempt.EXCHANGES + OfferRequests.MAX_PARALLEL + 2;
 
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotDownload.class);
 
-    /** A lease on the log after the last possible entry, which replaces a real lease. */
-    private static final SnapshotId NO_LOG = new SnapshotId(0, Long.MAX_VALUE);
-
     /** Much shorter than a lease. */
     private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(5);
-    /** A line in the log after every second request. */
+    /** A line in the log after every second renewal. */
     private static final int RENEWALS_PER_LINE = 2;
     /** When one member offers a useful snapshot, the others have this long to offer a newer one. */
     private static final Duration OFFER_TIMEOUT = Duration.ofSeconds(1);
@@ -60,15 +59,45 @@ public final class SnapshotDownload {
     /** After this long without a new byte or log entry, for example on a full disk, the other members may purge their logs again. */
     private static final Duration STUCK_TIMEOUT = Duration.ofHours(1);
 
-    /** Number of offers whose lists are compared. */
-    private static final int MAX_COMPARED = 8;
-
-    private static final double CLEARLY_FEWER = 0.9;
-
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(500), Duration.ofSeconds(10));
 
-    private final SnapshotStore store;
-    private final Fetcher fetcher;
+    private sealed interface State {}
+
+    /** No snapshot is needed. */
+    private record Idle() implements State {}
+
+    /** Waits for the offers of the members. */
+    private record Requesting() implements State {}
+
+    /** A job compares the useful offers. */
+    private record Choosing() implements State {}
+
+    /** No offer was useful, and a job orders a checkpoint if the members write them {@linkplain #onDemand on demand}. */
+    private record Ordering() implements State {}
+
+    /** A job fetches the files. It stops when this state ends. */
+    private record Fetching(long sinceNanos) implements State {}
+
+    /** Waits before the next request. */
+    private record Pausing() implements State {}
+
+    /** The snapshot is complete and durable in the target directory. No job runs or waits. */
+    private record Ready(SnapshotId snapshot) implements State {}
+
+    /** The part of the owner's state that other threads read. */
+    private record Summary(
+            State state,
+            @Nullable Attempt chosen,
+            double bytesPerSecond,
+            @Nullable String problem) {}
+
+    /** A call that drops the snapshots up to an index. A call of {@link #need} then downloads a newer one. */
+    private record Call(long dropsUpTo, boolean isNeed) {}
+
+    /** A number that changes while this member makes progress, and the time of its last change. */
+    private record Advance(long counter, long nanos) {}
+
+    private final Attempt.Parts parts;
     private final OfferRequests requests;
     private final LocalCopies copies;
     /** Null if the members write snapshots by themselves. */
@@ -76,48 +105,32 @@ public final class SnapshotDownload {
 
     private final Path target;
     private final Scheduler scheduler;
+    private final SerialExecutor owner;
+    private final SerialExecutor jobs;
     private final NodeLog log;
 
-    // Everything below is guarded by this.
+    // Only the owner uses these fields.
 
-    /** The smallest useful index; -1 if no snapshot is needed. */
-    private long least = -1;
+    private State state = new Idle();
+    /** The smallest useful index. */
+    private long leastIndex;
+    /** The last attempt. Its snapshot stays leased during the pause and the choice that follow a failure. */
+    private @Nullable Attempt chosen;
 
-    private @Nullable SnapshotId ready;
-    /** True until the files of a forgotten download are deleted. */
-    private boolean mustAbandon;
-    /** True while a task or a timer will go on with the download. */
-    private boolean isRunning;
-    /** The present pause between two attempts. */
-    private @Nullable Object pause;
-
+    private double bytesPerSecond;
     private int failures;
     private @Nullable String problem;
-    /** The present choice, which waits for responses. */
-    private @Nullable Object choice;
+    private Advance advance;
 
-    private boolean hasOfferTimeout;
-    /** The last chosen snapshot. */
-    private @Nullable Attempt attempt;
+    // Any thread uses these fields.
 
-    /** The last attempt of which nothing runs any more. */
-    private @Nullable Attempt ended;
-    /** Bytes of all attempts that have ended. */
-    private long receivedBytes;
-
-    private long begunNanos;
+    private volatile Summary summary = new Summary(state, null, 0, null);
     /** The last call of {@link #need} or {@link #ready}. */
-    private long wantedNanos;
+    private volatile long wantedNanos;
+    /** The calls that the owner has not handled yet. */
+    private final Queue<Call> queued = new ConcurrentLinkedQueue<>();
 
-    /** When this member last made progress: {@link #lastProgress} changed, or the download began or was complete. */
-    private long progressNanos;
-
-    private long lastProgress;
-
-    private boolean isTicking;
-    private int ticks;
-    private long measuredBytes;
-    private double bytesPerSecond;
+    private final LongAdder receivedBytes = new LongAdder();
 
     /**
      * Creates a download that does nothing yet.
@@ -170,21 +183,24 @@ public final class SnapshotDownload {
             Path target,
             Scheduler scheduler,
             NodeLog log) {
-        this.store = store;
-        this.orders = orders;
-        this.copies = new LocalCopies(localDirectories, store);
-        this.fetcher = fetcher;
+        this.scheduler = scheduler;
+        this.owner = new SerialExecutor(scheduler);
+        this.jobs = new SerialExecutor(scheduler);
         this.requests = new OfferRequests(
                 peers,
                 (member, offers) ->
                         isNeeded() ? filter.select(member, offers) : OfferFilter.Result.reject("was only sent a lease"),
                 members,
                 scheduler,
+                owner,
                 log,
                 this::onResponse);
+        this.parts = new Attempt.Parts(store, fetcher, requests::offers, scheduler, log);
+        this.copies = new LocalCopies(localDirectories, store);
+        this.orders = orders;
         this.target = target;
-        this.scheduler = scheduler;
         this.log = log;
+        this.advance = new Advance(0, scheduler.nanoTime());
     }
 
     /**
@@ -218,421 +234,320 @@ public final class SnapshotDownload {
         }
     }
 
-    /**
-     * Downloads a snapshot whose last entry is at least {@code leastIndex}, unless that is under way or ready. Never blocks. Call this or
-     * {@link #ready} again while the snapshot is needed: after 10 minutes without a call, the download ends. The last call counts, because
-     * a new leader may have a longer log.
-     */
-    public synchronized void need(long leastIndex) {
-        wantedNanos = scheduler.nanoTime();
-        if (leastIndex == least || (ready != null && ready.index() >= leastIndex)) {
-            return;
-        }
-        progressNanos = isNeeded() ? progressNanos : wantedNanos;
-        least = leastIndex;
-        ready = null;
-        if (attempt != null && attempt.offer().id().index() < leastIndex) {
-            attempt.cancel();
-        }
-        proceed();
-    }
-
-    /** The downloaded snapshot, complete and durable in the target directory; null if there is none. From memory. */
-    public synchronized @Nullable SnapshotId ready() {
-        wantedNanos = scheduler.nanoTime();
-        return ready;
-    }
+    // Calls from any thread.
 
     /**
-     * The snapshot was installed, or is of no use any more. Deletes the target directory if it still exists. A later {@link #need} begins
-     * again. Never blocks.
+     * Downloads a snapshot whose last entry is at least {@code index}, unless that is under way or ready. Call this or {@link #ready} again while
+     * the snapshot is needed: after 10 minutes without a call, the download ends. The last call counts, because a new leader may have a longer log.
      */
-    public synchronized void forget() {
-        least = -1;
-        ready = null;
-        problem = null;
-        mustAbandon = true;
-        if (attempt != null) {
-            attempt.cancel();
-            attempt = null;
-        }
-        proceed();
+    public void need(long index) {
+        wantedNanos = scheduler.nanoTime();
+        post(new Call(index - 1, true), () -> onNeed(index));
+    }
+
+    /** The snapshot was installed, or is of no use any more. Deletes the target directory if it still exists. A later {@link #need} begins again. */
+    public void forget() {
+        post(new Call(Long.MAX_VALUE, false), this::stop);
     }
 
     /** Like {@link #forget}, if this member has all entries that the needed or ready snapshot would bring. */
-    public synchronized void forgetUpTo(long last) {
-        if (ready == null ? isNeeded() && least <= last : ready.index() <= last) {
-            forget();
+    public void forgetUpTo(long last) {
+        // Each group calls this every second, so an idle one wakes no worker.
+        if (isNeeded()) {
+            post(new Call(last, false), () -> onLogReaches(last));
         }
     }
 
     /**
-     * Renews the lease on the members' logs after this entry, unless this member has been stuck there for long. A member has one lease, so this
-     * does nothing during a download. Never blocks.
+     * The downloaded snapshot; null if there is none. The target directory has its files until a <i>later</i> call drops it, so the caller may
+     * install them.
      */
+    public @Nullable SnapshotId ready() {
+        wantedNanos = scheduler.nanoTime();
+        long dropped = droppedUpTo();
+        return summary.state() instanceof Ready ready && ready.snapshot().index() > dropped ? ready.snapshot() : null;
+    }
+
+    /** Passes a call to the owner. The call takes effect on {@link #ready} and on a running attempt at once. */
+    private void post(Call call, Runnable transition) {
+        queued.add(call);
+        owner.execute(() -> {
+            try {
+                transition.run();
+            } finally {
+                queued.remove(call);
+            }
+        });
+    }
+
+    /** Read this before {@link #summary}, because a call leaves the queue after its transition is published. */
+    private long droppedUpTo() {
+        return queued.stream().mapToLong(Call::dropsUpTo).max().orElse(-1);
+    }
+
+    /** Renews the lease on the members' logs after this entry, unless this member is stuck there. Does nothing during a download. */
     public void leaseLog(SnapshotId applied) {
-        if (!isNeeded() && !isStuck(applied.index())) {
-            requests.send(applied);
-        }
+        owner.execute(() -> {
+            if (state instanceof Idle && !isStuck(applied.index())) {
+                requests.send(Lease.on(applied));
+            }
+        });
     }
 
-    /** Lets the members purge their logs at once. Does nothing during a download. Never blocks. */
+    /** Lets the members purge their logs at once. Does nothing during a download. */
     public void endLease() {
-        if (!isNeeded()) {
-            requests.send(NO_LOG);
-        }
+        owner.execute(() -> {
+            if (state instanceof Idle) {
+                requests.send(Lease.END);
+            }
+        });
     }
 
-    /** Returns true until the needed snapshot is installed. From memory. */
-    public synchronized boolean isNeeded() {
-        return least >= 0;
+    /** Returns true from {@link #need} until shortly after {@link #forget}. */
+    public boolean isNeeded() {
+        return queued.stream().anyMatch(Call::isNeed) || !(summary.state() instanceof Idle);
     }
 
-    /** Bytes that this object has received, over all snapshots. From memory. */
-    public synchronized long receivedBytes() {
-        return receivedBytes + (attempt == null || attempt == ended ? 0 : attempt.receivedBytes());
+    /** Bytes that this object has received, over all snapshots. */
+    public long receivedBytes() {
+        return receivedBytes.sum();
     }
 
-    /** How far the download is. From memory. */
-    public synchronized Progress progress() {
+    /** How far the download is. */
+    public Progress progress() {
+        Summary now = summary;
+        Attempt attempt = now.chosen();
         if (attempt == null) {
-            return new Progress(null, null, 0, 0, null, problem);
+            return new Progress(null, null, 0, 0, null, now.problem());
         }
+        boolean isReady = now.state() instanceof Ready;
         long total = attempt.offer().totalBytes();
-        long here = ready != null ? total : attempt.hereBytes();
-        Duration remaining = ready == null && bytesPerSecond >= 1
-                ? Duration.ofSeconds((long) Math.ceil((total - here) / bytesPerSecond))
+        long here = isReady ? total : attempt.hereBytes();
+        Duration remaining = !isReady && now.bytesPerSecond() >= 1
+                ? Duration.ofSeconds((long) Math.ceil((total - here) / now.bytesPerSecond()))
                 : null;
-        return new Progress(attempt.offer().id(), attempt.source(), here, total, remaining, problem);
+        return new Progress(attempt.offer().id(), attempt.source(), here, total, remaining, now.problem());
     }
 
-    /** Requests the offers of all members, and renews the lease unless the download is stuck. */
-    private void requestOffers(@Nullable SnapshotId lease) {
-        requests.send(isStuck(receivedBytes()) ? null : lease);
-    }
+    // The transitions, in the order of a download. Everything below runs on the owner, except the jobs.
 
-    /** {@code progress} changes as long as this member makes progress. */
-    private synchronized boolean isStuck(long progress) {
-        long now = scheduler.nanoTime();
-        if (progress != lastProgress) {
-            lastProgress = progress;
-            progressNanos = now;
+    private void onNeed(long index) {
+        boolean isChosenUseful = chosen != null && chosen.offer().id().index() >= index;
+        if (state instanceof Idle) {
+            restartStuckTimeout();
+        } else if (index == leastIndex) {
+            return;
         }
-        return now - progressNanos >= STUCK_TIMEOUT.toNanos();
-    }
-
-    // Attempts. One task or timer at a time goes on with the download.
-
-    private synchronized void proceed() {
-        if (!isRunning || pause != null) {
-            isRunning = true;
-            pause = null;
-            scheduler.executeSoon(this::begin);
+        leastIndex = index;
+        if (!isChosenUseful) {
+            chosen = null;
         }
-    }
-
-    /** Requires the lock. */
-    private boolean isWanted() {
-        return scheduler.nanoTime() - wantedNanos < INTEREST_TIMEOUT.toNanos();
-    }
-
-    private enum Step {
-        ABANDON,
-        REQUEST,
-        STOP
-    }
-
-    private void begin() {
-        Step next = nextStep();
-        while (next == Step.ABANDON) {
-            try {
-                store.abandon(target);
-            } catch (StorageException e) {
-                log.failure(LOG, "cannot delete the old snapshot in {}: {}", target, e.getMessage());
-            }
-            next = nextStep();
-        }
-        if (next == Step.REQUEST) {
-            requests.clear();
-            requestOffers(lease());
-            synchronized (this) {
-                choice = new Object();
-                hasOfferTimeout = false;
-            }
-            onResponse();
-        }
-    }
-
-    private synchronized Step nextStep() {
-        if (isNeeded() && ready == null && !isWanted()) {
-            forget();
-        }
-        if (mustAbandon) {
-            mustAbandon = false;
-            return Step.ABANDON;
-        }
-        if (least < 0 || ready != null) {
-            isRunning = false;
-            return Step.STOP;
-        }
-        if (attempt != null && attempt.isCancelled()) {
-            attempt = null;
-        }
-        return Step.REQUEST;
-    }
-
-    /**
-     * The lease begins before the choice. Members offer a snapshot only when they have hashed it. If they purged the log before,
-     * each snapshot could be too old when it is offered.
-     */
-    private synchronized @Nullable SnapshotId lease() {
-        if (attempt != null) {
-            return attempt.offer().id();
-        }
-        return least < 0 ? null : new SnapshotId(0, least);
-    }
-
-    /** Chooses a snapshot if all members have responded, or soon after the first useful response. */
-    private void onResponse() {
-        Object current;
-        synchronized (this) {
-            current = choice;
-            if (current == null) {
-                return;
-            }
-            if (!requests.areComplete()) {
-                if (!hasOfferTimeout && !useful().isEmpty()) {
-                    hasOfferTimeout = true;
-                    scheduler.executeAfter(OFFER_TIMEOUT, () -> choose(current));
-                }
-                return;
-            }
-        }
-        choose(current);
-    }
-
-    private void choose(Object current) {
-        List<SnapshotOffer> useful;
-        synchronized (this) {
-            if (choice != current) {
-                return;
-            }
-            choice = null;
-            useful = useful();
-        }
-        SnapshotOffer best = best(useful);
-        Attempt next = null;
-        long index;
-        synchronized (this) {
-            index = least;
-            if (best != null && index >= 0 && best.id().index() >= index) {
-                next = new Attempt(best, store, fetcher, requests, scheduler, log);
-                attempt = next;
-                begunNanos = scheduler.nanoTime();
-                measuredBytes = 0;
-                bytesPerSecond = 0;
-            }
-        }
-        if (next != null) {
-            start(next);
-        } else if (index < 0 || best != null) {
-            begin(); // something else is needed by now
-        } else if (!awaitsCheckpoint(index)) {
-            log.failure(
-                    LOG,
-                    "this node needs a snapshot that ends at log entry {} or later, but no member has offered one: {}",
-                    index,
-                    requests);
-            pause("No member has offered a snapshot that ends at log entry " + index + " or later: " + requests);
-        }
-    }
-
-    /** Orders a checkpoint if the members need an order. Returns true, and pauses, if one of them accepts it. */
-    private boolean awaitsCheckpoint(long leastIndex) {
-        NodeId writer = orders == null ? null : orders.send(leastIndex, requests.usableMembers());
-        if (writer == null) {
-            return false;
-        }
-        synchronized (this) {
-            failures = 0; // The pauses stay short.
-        }
-        pause(writer + " is writing a checkpoint");
-        return true;
-    }
-
-    private void start(Attempt next) {
-        requestOffers(next.offer().id());
-        startTicking();
-        scheduler.executeSoon(() -> next.run(copies, () -> end(next)));
-    }
-
-    /** The offers that would help, the newest first. Requires the lock. */
-    private List<SnapshotOffer> useful() {
-        Map<SnapshotOffer, Integer> useful = new HashMap<>();
-        requests.offers().values().stream()
-                .flatMap(List::stream)
-                .filter(offer ->
-                        least >= 0 && offer.id().index() >= least && offer.listBytes() <= SnapshotStore.MAX_LIST_BYTES)
-                .forEach(offer -> useful.merge(offer, 1, Integer::sum));
-        return useful.keySet().stream()
-                .sorted(Comparator.comparing(SnapshotOffer::id)
-                        .thenComparing(useful::get)
-                        .thenComparing(offer -> offer.list().hex())
-                        .reversed())
-                .toList();
-    }
-
-    /**
-     * The offer to take: a download that was interrupted, or else the newest snapshot. An older one is better if clearly fewer of its bytes are
-     * missing here: databases write other files on each member, even for the same content. Fetches the lists of the newest snapshots.
-     */
-    private @Nullable SnapshotOffer best(List<SnapshotOffer> useful) {
-        for (SnapshotOffer offer : useful) {
-            if (store.has(Attempt.listOf(offer).entry())) {
-                return offer;
-            }
-        }
-        SnapshotOffer best = useful.isEmpty() ? null : useful.get(0);
-        if (useful.size() > 1 && store.hasSnapshots()) {
-            long fewest = Long.MAX_VALUE;
-            for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
-                long missing = new Attempt(offer, store, fetcher, requests, scheduler, log).missingBytes();
-                if (missing < fewest * CLEARLY_FEWER) {
-                    fewest = missing;
-                    best = offer;
-                }
-            }
-        }
-        return best;
-    }
-
-    /** Nothing of this attempt is running any more. */
-    private void end(Attempt ended) {
-        synchronized (this) {
-            this.ended = ended;
-            receivedBytes += ended.receivedBytes();
-        }
-        StorageException failure = ended.failure();
-        if (ended.isComplete()) {
-            try {
-                store.complete(ended.offer().id(), ended.files(), target);
-            } catch (StorageException e) {
-                failure = e;
-            }
-        }
-        if (ended.isCancelled()) {
-            begin();
-        } else if (failure != null || !ended.isComplete()) {
-            synchronized (this) {
-                failures = ended.receivedBytes() > 0 ? 0 : failures;
-            }
-            pause(explain(ended, failure));
+        boolean isUnaffected = state instanceof Fetching || state instanceof Ready
+                ? isChosenUseful
+                : state instanceof Requesting || state instanceof Choosing;
+        if (isUnaffected) {
+            publish();
         } else {
-            markReady(ended);
-            begin();
+            request();
         }
     }
 
-    private void markReady(Attempt complete) {
-        long nanos;
-        synchronized (this) {
-            if (complete.isCancelled()) {
-                return;
-            }
-            ready = complete.offer().id();
-            problem = null;
-            failures = 0;
-            progressNanos = scheduler.nanoTime();
-            nanos = progressNanos - begunNanos;
+    private void request() {
+        if (!isWanted()) {
+            stop();
+            return;
+        }
+        enter(new Requesting());
+        requests.clear();
+        renewLease();
+        onResponse();
+    }
+
+    private void onResponse() {
+        if (!(state instanceof Requesting)) {
+            return;
+        }
+        if (requests.areComplete()) {
+            choose();
+        } else if (!requests.offers().useful(leastIndex).isEmpty()) {
+            after(OFFER_TIMEOUT, this::choose);
+        }
+    }
+
+    private void choose() {
+        List<SnapshotOffer> useful = requests.offers().useful(leastIndex);
+        if (useful.isEmpty()) {
+            order();
+        } else {
+            enter(new Choosing());
+            runJob(() -> Attempt.best(useful, parts), this::fetch);
+        }
+    }
+
+    private void order() {
+        long index = leastIndex;
+        List<NodeId> members = requests.usableMembers();
+        enter(new Ordering());
+        runJob(() -> orders == null ? Optional.empty() : orders.send(index, members), this::onOrdered);
+    }
+
+    private void onOrdered(Optional<NodeId> writer) {
+        if (writer.isPresent()) {
+            failures = 0; // The pauses stay short.
+            pause(writer.get() + " is writing a checkpoint");
+            return;
+        }
+        Offers offers = requests.offers();
+        log.failure(
+                LOG,
+                "this node needs a snapshot that ends at log entry {} or later, but no member has offered one: {}",
+                leastIndex,
+                offers);
+        pause("No member has offered a snapshot that ends at log entry " + leastIndex + " or later: " + offers);
+    }
+
+    private void fetch(SnapshotOffer offer) {
+        long index = offer.id().index();
+        if (index < leastIndex) {
+            request(); // A newer snapshot became necessary during the choice.
+            return;
+        }
+        Fetching fetching = new Fetching(scheduler.nanoTime());
+        Attempt attempt = new Attempt(
+                offer, parts, () -> index <= droppedUpTo() || summary.state() != fetching, receivedBytes::add);
+        chosen = attempt;
+        bytesPerSecond = 0;
+        enter(fetching);
+        renewLease();
+        renewLater(attempt, 1);
+        runJob(() -> attempt.run(copies, target), failure -> onFetched(fetching, attempt, failure));
+    }
+
+    private void onFetched(Fetching fetching, Attempt attempt, Optional<String> failure) {
+        if (failure.isPresent()) {
+            failures = attempt.receivedBytes() > 0 ? 0 : failures;
+            pause(failure.get());
+            return;
         }
         log.info(
                 LOG,
                 "snapshot {} is complete: {} MB, of which {} MB were received in {} s",
-                complete.offer().id(),
-                megabytes(complete.offer().totalBytes()),
-                megabytes(complete.receivedBytes()),
-                TimeUnit.NANOSECONDS.toSeconds(nanos));
-    }
-
-    private String explain(Attempt ended, @Nullable StorageException failure) {
-        SnapshotId id = ended.offer().id();
-        if (failure == null) {
-            log.failure(
-                    LOG, "some files of snapshot {} were not sent, and are asked for again: {}", id, ended.reasons());
-            return "Some files of snapshot " + id + " were not sent: " + ended.reasons();
-        }
-        if (failure.kind() == StorageException.Kind.NO_ROOM) {
-            log.failure(
-                    LOG,
-                    "snapshot {} does not fit on this disk: {}. Free some space, and the download goes on",
-                    id,
-                    failure.getMessage());
-            return "Snapshot " + id + " does not fit on this disk: " + failure.getMessage();
-        }
-        log.failure(LOG, "cannot store snapshot {}, will try again: {}", id, failure.getMessage());
-        return "Cannot store snapshot " + id + ": " + failure.getMessage();
+                attempt.offer().id(),
+                megabytes(attempt.offer().totalBytes()),
+                megabytes(attempt.receivedBytes()),
+                TimeUnit.NANOSECONDS.toSeconds(scheduler.nanoTime() - fetching.sinceNanos()));
+        problem = null;
+        failures = 0;
+        restartStuckTimeout();
+        enter(new Ready(attempt.offer().id()));
     }
 
     private void pause(String why) {
-        Object current = new Object();
-        Duration length;
-        synchronized (this) {
-            problem = why;
-            length = BACKOFF.pause(failures++);
-            if (mustAbandon || (attempt != null && attempt.isCancelled())) {
-                length = Duration.ZERO;
-            }
-            pause = current;
+        problem = why;
+        enter(new Pausing());
+        after(BACKOFF.pause(failures++), this::request);
+    }
+
+    private void onLogReaches(long last) {
+        long needed = state instanceof Ready ready ? ready.snapshot().index() : leastIndex;
+        if (!(state instanceof Idle) && needed <= last) {
+            stop();
         }
-        scheduler.schedule(length, () -> {
-            synchronized (this) {
-                if (pause != current) {
-                    return; // the next attempt has begun already
-                }
-                pause = null;
+    }
+
+    private void stop() {
+        chosen = null;
+        problem = null;
+        enter(new Idle());
+        jobs.execute(() -> {
+            try {
+                parts.store().abandon(target);
+            } catch (StorageException e) {
+                log.failure(LOG, "cannot delete the old snapshot in {}: {}", target, e.getMessage());
             }
-            scheduler.executeSoon(this::begin);
         });
     }
 
-    // Renews leases and logs progress.
+    // The lease.
 
-    private void startTicking() {
-        synchronized (this) {
-            if (isTicking) {
-                return;
-            }
-            isTicking = true;
-        }
-        scheduler.schedule(RENEWAL_INTERVAL, this::tick);
+    /**
+     * Requests the offers, with a lease unless the download is stuck. The lease begins before the choice, because members offer a snapshot only
+     * when they have hashed it. If they purged the log meanwhile, each snapshot could be too old when it is offered.
+     */
+    private void renewLease() {
+        Lease lease = chosen == null
+                ? Lease.onLog(leastIndex)
+                : Lease.on(chosen.offer().id());
+        requests.send(isStuck(receivedBytes()) ? null : lease);
     }
 
-    /** Renews the lease, and measures the speed. */
-    private void tick() {
-        SnapshotId chosen;
-        boolean hasLine;
-        synchronized (this) {
-            boolean isWanted = isWanted();
-            if (!isWanted && ready == null) {
-                forget();
-            }
-            // A ready snapshot stays: its installation may have begun.
-            if (attempt == null || !isWanted) {
-                isTicking = false;
+    /** Renews the lease and measures the speed, for as long as this attempt is the chosen one. */
+    private void renewLater(Attempt attempt, int renewal) {
+        long bytesBefore = attempt.receivedBytes();
+        owner.executeAfter(RENEWAL_INTERVAL, () -> {
+            boolean isReady = state instanceof Ready;
+            // A ready snapshot that nobody wants loses its lease, but stays: its installation may have begun.
+            if (chosen != attempt || (isReady && !isWanted())) {
                 return;
             }
-            chosen = attempt.offer().id();
-            double seconds = RENEWAL_INTERVAL.toMillis() / 1_000.0;
-            double present = (attempt.receivedBytes() - measuredBytes) / seconds;
-            bytesPerSecond = bytesPerSecond == 0 ? present : (bytesPerSecond + present) / 2;
-            measuredBytes = attempt.receivedBytes();
-            hasLine = ++ticks % RENEWALS_PER_LINE == 0 && ready == null;
+            if (!isWanted()) {
+                stop();
+                return;
+            }
+            double speed = (attempt.receivedBytes() - bytesBefore) / (double) RENEWAL_INTERVAL.toSeconds();
+            bytesPerSecond = bytesPerSecond == 0 ? speed : (bytesPerSecond + speed) / 2;
+            publish();
+            if (!isReady && renewal % RENEWALS_PER_LINE == 0) {
+                log.info(LOG, "{}", progress());
+            }
+            renewLease();
+            renewLater(attempt, renewal + 1);
+        });
+    }
+
+    private boolean isWanted() {
+        return scheduler.nanoTime() - wantedNanos < INTEREST_TIMEOUT.toNanos();
+    }
+
+    private boolean isStuck(long counter) {
+        if (counter != advance.counter()) {
+            advance = new Advance(counter, scheduler.nanoTime());
         }
-        requestOffers(chosen);
-        if (hasLine) {
-            scheduler.executeSoon(() -> log.info(LOG, "{}", progress()));
+        return scheduler.nanoTime() - advance.nanos() >= STUCK_TIMEOUT.toNanos();
+    }
+
+    private void restartStuckTimeout() {
+        advance = new Advance(advance.counter(), scheduler.nanoTime());
+    }
+
+    // A timer or a job belongs to the state that starts it, and has no effect after that state has ended.
+
+    private void enter(State next) {
+        state = next;
+        publish();
+    }
+
+    private void publish() {
+        summary = new Summary(state, chosen, bytesPerSecond, problem);
+    }
+
+    private void after(Duration delay, Runnable transition) {
+        State starter = state;
+        owner.executeAfter(delay, () -> ifStillIn(starter, transition));
+    }
+
+    private <T> void runJob(Supplier<T> job, Consumer<T> transition) {
+        State starter = state;
+        jobs.execute(() -> {
+            T result = job.get();
+            owner.execute(() -> ifStillIn(starter, () -> transition.accept(result)));
+        });
+    }
+
+    private void ifStillIn(State starter, Runnable transition) {
+        if (state == starter) {
+            transition.run();
         }
-        scheduler.schedule(RENEWAL_INTERVAL, this::tick);
     }
 
     private static long megabytes(long bytes) {

@@ -117,7 +117,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /** Contents that were received before their snapshot has begun, such as its list. */
     private Pin early;
 
-    private final Map<NodeId, Lease> leases = new HashMap<>();
+    private final Map<NodeId, Grant> leases = new HashMap<>();
     private boolean willCollect;
     private @Nullable Long inspectedAt;
 
@@ -131,8 +131,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
     }
 
-    /** A member needs the log after this entry, and the snapshot that ends there. */
-    private record Lease(SnapshotId needed, long untilNanos) {}
+    /** The {@link Lease} of a member, until it expires. */
+    private record Grant(SnapshotId lease, long untilNanos) {}
 
     SnapshotStore(Disk disk, Path root, Path realRoot, Scheduler scheduler, InstantSource clock, NodeLog log)
             throws StorageException {
@@ -337,10 +337,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     public SnapshotSource ofHistory(Supplier<String> own) {
         return new SnapshotSource() {
             @Override
-            public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
+            public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId lease) {
                 // The history is read first, because it changes after the old snapshots are gone.
                 boolean isOwn = history.equals(own.get());
-                List<SnapshotOffer> offers = SnapshotStore.this.offered(member, needed);
+                List<SnapshotOffer> offers = SnapshotStore.this.offered(member, lease);
                 return isOwn ? offers : List.of();
             }
 
@@ -461,18 +461,17 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /**
      * Responds to a member's request for offers, the newest first. From memory.
      *
-     * @param needed the snapshot that the member is fetching, or the last entry that it has applied since; null: nothing. For the next
-     *     30 seconds the member has a lease: that snapshot stays, and {@link #leastNeeded} is at most its index
+     * @param lease see {@link Lease}; null: none. For the next 30 seconds, that snapshot stays, and {@link #leastNeeded} is at most its index
      */
     @Override
-    public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed) {
-        if (mayInspect(needed)) {
+    public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId lease) {
+        if (mayInspect(lease)) {
             // Finds files that were changed in place, before the member requests them.
             var unused = scheduler.tryExecute(files::inspect);
         }
         synchronized (this) {
-            if (needed != null) {
-                leases.put(member, new Lease(needed, scheduler.nanoTime() + LEASE.toNanos()));
+            if (lease != null) {
+                leases.put(member, new Grant(lease, scheduler.nanoTime() + LEASE.toNanos()));
             }
             return snapshots.values().stream()
                     .filter(snapshot -> !files.hasLost(snapshot.pin()) && !files.hasDoubted(snapshot.pin()))
@@ -485,20 +484,20 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     public synchronized long leastNeeded() {
         endLeases();
         return leases.values().stream()
-                .mapToLong(lease -> lease.needed().index())
+                .mapToLong(grant -> grant.lease().index())
                 .min()
                 .orElse(Long.MAX_VALUE);
     }
 
     private synchronized void endLeases() {
         long now = scheduler.nanoTime();
-        leases.values().removeIf(lease -> now - lease.untilNanos() >= 0);
+        leases.values().removeIf(grant -> now - grant.untilNanos() >= 0);
     }
 
     /** A member that fetches a snapshot finds out by itself if a file was changed. */
-    private synchronized boolean mayInspect(@Nullable SnapshotId needed) {
+    private synchronized boolean mayInspect(@Nullable SnapshotId lease) {
         long now = scheduler.nanoTime();
-        boolean isFetching = needed != null && snapshots.containsKey(needed);
+        boolean isFetching = lease != null && snapshots.containsKey(lease);
         if (isFetching || snapshots.isEmpty() || (inspectedAt != null && now - inspectedAt < INSPECTION.toNanos())) {
             return false;
         }
@@ -711,11 +710,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         boolean isLeased = false;
         synchronized (this) {
             endLeases();
-            Set<SnapshotId> needed = new HashSet<>();
-            leases.values().forEach(lease -> needed.add(lease.needed()));
+            Set<SnapshotId> leased = new HashSet<>();
+            leases.values().forEach(grant -> leased.add(grant.lease()));
             int place = 0;
             for (Snapshot snapshot : List.copyOf(snapshots.values())) {
-                boolean isOld = place >= newest && !needed.contains(snapshot.id());
+                boolean isOld = place >= newest && !leased.contains(snapshot.id());
                 if (isOld || files.hasLost(snapshot.pin())) {
                     snapshots.remove(snapshot.id());
                     files.release(snapshot.pin());

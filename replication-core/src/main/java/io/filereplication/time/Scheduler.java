@@ -75,6 +75,11 @@ public interface Scheduler extends Ticker, AutoCloseable {
         items.forEach(step);
     }
 
+    /** Like {@link #forEach(List, int, Consumer)} for steps that are known to take long: other workers join before the first step ends. */
+    default <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step) {
+        items.forEach(step);
+    }
+
     /** Interrupts running tasks, drops waiting ones, and waits for a limited time until all threads have ended. Idempotent. */
     @Override
     void close();

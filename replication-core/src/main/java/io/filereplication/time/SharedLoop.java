@@ -49,6 +49,14 @@ final class SharedLoop<T> {
         loop.awaitOthers();
     }
 
+    /** Like {@link #run}, but requests the other threads at once. */
+    static <T> void runLong(List<T> items, Scheduler scheduler, int maxThreads, Consumer<T> step) {
+        SharedLoop<T> loop = new SharedLoop<>(items, step, scheduler, Math.min(maxThreads, items.size()));
+        loop.share();
+        loop.take();
+        loop.awaitOthers();
+    }
+
     private void take() {
         enter();
         boolean completed = false;

@@ -160,6 +160,11 @@ public final class SharedThreads {
         }
 
         @Override
+        public <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step) {
+            SharedLoop.runLong(items, this, maxThreads, step);
+        }
+
+        @Override
         public void close() {
             synchronized (this) {
                 if (isClosed) {

@@ -75,6 +75,11 @@ public final class ThreadScheduler implements Scheduler {
     }
 
     @Override
+    public <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step) {
+        SharedLoop.runLong(items, this, maxThreads, step);
+    }
+
+    @Override
     public void execute(Runnable task) {
         Objects.requireNonNull(task, "task");
         try {

@@ -42,9 +42,9 @@ public final class ClientSession {
         return request(MessageKind.HOLD, files.size(), HoldCodec.write(files), List.of());
     }
 
-    /** Creates a snapshot list request. {@code needed} is the snapshot that this node needs, or null. */
-    public Request snapshots(@Nullable SnapshotId needed) {
-        return request(MessageKind.SNAPSHOTS, 0, SnapshotCodec.write(needed), List.of());
+    /** Creates a snapshot list request. The server retains {@code lease} and the log after it, unless it is null. */
+    public Request snapshots(@Nullable SnapshotId lease) {
+        return request(MessageKind.SNAPSHOTS, 0, SnapshotCodec.write(lease), List.of());
     }
 
     /** Writes the header before {@code body} and the tag after it. {@link ServerSessions#open} reads both. */

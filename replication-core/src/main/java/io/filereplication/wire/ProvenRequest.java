@@ -47,7 +47,7 @@ public final class ProvenRequest {
 
     /**
      * The kind of request: {@link MessageKind#REQUEST} has {@link #items}, {@link MessageKind#HOLD} has {@link #filesToHold}, and
-     * {@link MessageKind#SNAPSHOTS} has {@link #neededSnapshot}.
+     * {@link MessageKind#SNAPSHOTS} has {@link #lease}.
      */
     public MessageKind kind() {
         return kind;
@@ -58,8 +58,8 @@ public final class ProvenRequest {
         return HoldCodec.read(count, body);
     }
 
-    /** The snapshot that the client needs, or null if it only wants the list. */
-    public @Nullable SnapshotId neededSnapshot() throws WireException {
+    /** The lease that the client takes, or null if it only wants the offers. */
+    public @Nullable SnapshotId lease() throws WireException {
         return SnapshotCodec.read(count, body);
     }
 

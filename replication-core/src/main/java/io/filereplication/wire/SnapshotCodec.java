@@ -13,8 +13,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>
  * The request has the header of a range request, with kind 12 and 0 files. Then:
- *   0        needed                  1 byte: 1 if the client needs a snapshot, otherwise 0
- *   1        term                    8 bytes, of the needed snapshot; 0 if there is none
+ *   0        has lease               1 byte: 1 if the client takes a lease, otherwise 0
+ *   1        term                    8 bytes, of the lease; 0 if there is none
  *   9        index                   8 bytes, likewise
  *
  * The response is one message of kind 13 with the file number ffff. After the header:
@@ -37,10 +37,10 @@ final class SnapshotCodec {
     private SnapshotCodec() {}
 
     /** Writes the part of a request between header and tag. */
-    static ByteBuffer write(@Nullable SnapshotId needed) {
+    static ByteBuffer write(@Nullable SnapshotId lease) {
         ByteBuffer out = ByteBuffer.allocate(REQUEST_BYTES);
-        if (needed != null) {
-            out.put((byte) 1).putLong(needed.term()).putLong(needed.index());
+        if (lease != null) {
+            out.put((byte) 1).putLong(lease.term()).putLong(lease.index());
         }
         return out.clear();
     }
@@ -48,14 +48,14 @@ final class SnapshotCodec {
     /** Reads a verified request. {@code body} is the part between header and tag. */
     static @Nullable SnapshotId read(int count, ByteBuffer body) throws WireException {
         FieldReader fields = new FieldReader(body);
-        int needed = fields.u8();
+        int hasLease = fields.u8();
         SnapshotId id = snapshotId(fields);
         fields.end();
-        boolean isKnown = needed == 1 || (needed == 0 && id.term() == 0 && id.index() == 0);
+        boolean isKnown = hasLease == 1 || (hasLease == 0 && id.term() == 0 && id.index() == 0);
         if (count != 0 || !isKnown) {
             throw WireException.malformed("A question for snapshots has an invalid field");
         }
-        return needed == 1 ? id : null;
+        return hasLease == 1 ? id : null;
     }
 
     private static SnapshotId snapshotId(FieldReader fields) throws WireException {

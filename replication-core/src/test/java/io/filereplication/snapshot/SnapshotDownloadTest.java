@@ -294,6 +294,59 @@ final class SnapshotDownloadTest {
         assertThat(peers.sentBytes - sent).isLessThan(1_000);
     }
 
+    /** The caller would install a directory that is about to be deleted. */
+    @Test
+    void aForgottenSnapshotIsNeverReadyWhateverTheDownloadWasDoing() throws Exception {
+        has(A, 20, Map.of("small", bytes(10, 1)));
+        boolean wasReady = false;
+        for (int tasks = 0; !wasReady; tasks++) {
+            download.need(1);
+            for (int i = 0; i < tasks; i++) {
+                assertThat(scheduler.runOne()).isTrue();
+            }
+            wasReady = download.ready() != null;
+
+            download.forget();
+            do {
+                assertThat(download.ready()).as("after %d tasks", tasks).isNull();
+            } while (scheduler.runOne());
+
+            assertThat(download.isNeeded()).isFalse();
+            assertThat(target()).doesNotExist();
+        }
+    }
+
+    /** The store may get another history right after the call. */
+    @Test
+    void aRunningAttemptAddsNoSnapshotAfterItWasForgotten() throws Exception {
+        has(A, 20, Map.of("small", bytes(10, 1)));
+        peers.hook = () -> peers.onChunk = peers.asked.size() == 2 ? download::forget : () -> {};
+        download.need(1);
+        scheduler.runAll();
+
+        assertThat(peers.asked).hasSize(2); // the list, and the file
+        assertThat(store.offered(A, null)).isEmpty();
+    }
+
+    @Test
+    void theNextAttemptWaitsUntilTheCancelledOneHasStopped() throws Exception {
+        has(A, 20, FILES);
+        List<Integer> exchangesMeanwhile = new ArrayList<>();
+        peers.hook = () -> {
+            peers.hook = () -> {};
+            download.forget();
+            download.need(1);
+            scheduler.advance(Duration.ofSeconds(20));
+            exchangesMeanwhile.add(peers.asked.size());
+            assertThat(download.progress().problem()).isNull();
+        };
+        download.need(1);
+        scheduler.runAll();
+
+        assertThat(exchangesMeanwhile).containsExactly(1);
+        assertDownloaded(20, FILES);
+    }
+
     @Test
     void theFirstForgetDeletesWhatAnEarlierProcessLeft() throws Exception {
         has(A, 20, FILES);

@@ -26,6 +26,13 @@ class SharedLoopTest {
     }
 
     @Test
+    void requestsOtherWorkersBeforeTheFirstLongStep() {
+        List<Integer> requested = new ArrayList<>();
+        SharedLoop.runLong(List.of(1, 2, 3, 4, 5), scheduler, 4, item -> requested.add(scheduler.pending()));
+        assertThat(requested).containsExactly(3, 3, 3, 3, 3);
+    }
+
+    @Test
     void oneSlowStepAmongFastOnesAsksNobodyButThreeDo() {
         List<Integer> asked = new ArrayList<>();
         SharedLoop.run(List.of(0, 0, 0, 1, 0, 1, 1, 1, 0), scheduler, Scheduler.LOOP_THREADS, slow -> {

@@ -40,7 +40,7 @@ class SnapshotCodecTest {
         ProvenRequest heard =
                 wired.server.open(wired.connect().snapshots(needed).message());
         assertThat(heard.kind()).isEqualTo(MessageKind.SNAPSHOTS);
-        assertThat(heard.neededSnapshot()).isEqualTo(needed);
+        assertThat(heard.lease()).isEqualTo(needed);
     }
 
     @ParameterizedTest
