@@ -308,7 +308,9 @@ final class ParticipationTest {
         response = member("n1", "n2");
         check();
         assertThat(node.standing().kind()).isEqualTo(Kind.LOST);
-        assertThat(node.isBootstrapping()).as("so the node does not resume joining").isTrue();
+        assertThat(node.isBootstrapping())
+                .as("so the node does not resume joining")
+                .isTrue();
     }
 
     @Test
