@@ -630,7 +630,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));
             interceptors.add(new LeavingLeaderFix(groups.server()::get));
-            interceptors.add(new InstalledSnapshotFix(groups.server()::get, onDemand::machine));
+            interceptors.add(new InstalledSnapshotFix(groups.server()::get, onDemand::shipped));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
                 interceptors.addAll(onDemand.gates());

@@ -6,7 +6,7 @@ import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.shipping.InstalledCheckpointGate;
 import io.filereplication.shipping.OnDemandGroup;
-import io.filereplication.shipping.ShippedStateMachine;
+import io.filereplication.shipping.ShippedGroup;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
 import io.filereplication.snapshot.SnapshotDownload;
@@ -61,9 +61,9 @@ final class OnDemandShipping {
                         "The snapshots of group " + id
                                 + " are open already: call openSnapshots once in initialize(), and close the result in close()");
             }
-            group.shipped.open();
+            group.onDemand.open();
             isOpen = true;
-            return new OnDemandSnapshots(group.shipped, group);
+            return new OnDemandSnapshots(group.onDemand, group);
         } finally {
             if (!isOpen) {
                 Closer.closeQuietly(group);
@@ -108,26 +108,26 @@ final class OnDemandShipping {
 
     /** The object that downloads a group's checkpoints; null if the group is not open, or if Ratis must get the notifications. */
     @Nullable
-    ShippedStateMachine machine(RaftGroupId id) {
+    ShippedGroup shipped(RaftGroupId id) {
         OnDemandGroup group = group(id);
-        return group == null || group.collectingNotification() != null ? null : group.machine();
+        return group == null || group.collectingNotification() != null ? null : group.shipped();
     }
 
     private @Nullable OnDemandGroup group(RaftGroupId id) {
         Group group = groups.get(id);
-        return group == null ? null : group.shipped;
+        return group == null ? null : group.onDemand;
     }
 
     /** The interceptors that reply to leaders. The last one gets a request first. */
     List<ServerInterceptor> gates() {
         return List.of(
                 new InstalledCheckpointGate(this::group),
-                new SnapshotGate(this::machine, SnapshotShipping.replyPause(node.properties())));
+                new SnapshotGate(this::shipped, SnapshotShipping.replyPause(node.properties())));
     }
 
     private final class Group extends GroupTransfer implements Closeable {
         private final Checkpoints checkpoints;
-        private final OnDemandGroup shipped;
+        private final OnDemandGroup onDemand;
 
         Group(
                 RaftServer server,
@@ -140,7 +140,8 @@ final class OnDemandShipping {
             this.checkpoints = checkpoints;
             Scheduler installer = threads.newScheduler(node.self() + "-" + group + "-installation", 1);
             NodeLog log = NodeLog.of(node.self(), RaftIds.groupId(group), installer);
-            this.shipped = new OnDemandGroup(own, checkpoints, server, group, storage, this::openParts, installer, log);
+            this.onDemand =
+                    new OnDemandGroup(own, checkpoints, server, group, storage, this::openParts, installer, log);
         }
 
         private SnapshotParts openParts(RaftServer server, Path directory, Path downloaded) throws IOException {
@@ -155,7 +156,7 @@ final class OnDemandShipping {
                     parts.fetcher(),
                     parts.fetcher(),
                     parts.leader(),
-                    () -> shipped.leaderLast(parts.members().others()),
+                    () -> onDemand.leaderLast(parts.members().others()),
                     checkpoints::localDirectories,
                     parts.downloaded(),
                     parts.scheduler(),
@@ -164,7 +165,7 @@ final class OnDemandShipping {
 
         @Override
         SnapshotSource newSource(Shared parts, SnapshotDownload receiving) throws IOException {
-            return shipped.newSource(
+            return onDemand.newSource(
                     parts.store(), parts.histories(), receiving, parts.downloaded(), parts.scheduler());
         }
 
@@ -175,13 +176,13 @@ final class OnDemandShipping {
 
         @Override
         long installations() {
-            return shipped.machine().installations();
+            return onDemand.shipped().installations();
         }
 
         @Override
-        public void close() throws IOException {
+        public void close() {
             try {
-                shipped.close();
+                onDemand.close();
             } finally {
                 groups.remove(group, this);
             }

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.shipping.OwnTransfer;
+import io.filereplication.shipping.ShippedGroup;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
@@ -80,14 +81,14 @@ final class SnapshotShipping {
         return groups.get(id);
     }
 
-    private @Nullable ShippedStateMachine machine(RaftGroupId id) {
+    private @Nullable ShippedGroup shipped(RaftGroupId id) {
         Group group = groups.get(id);
-        return group == null ? null : group.machine;
+        return group == null ? null : group.machine.shipped();
     }
 
     /** The interceptor that replies to leaders. */
     SnapshotGate gate() {
-        return new SnapshotGate(this::machine, replyPause(node.properties()));
+        return new SnapshotGate(this::shipped, replyPause(node.properties()));
     }
 
     /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
@@ -157,7 +158,7 @@ final class SnapshotShipping {
 
         @Override
         long installations() {
-            return machine.installations();
+            return machine.shipped().installations();
         }
 
         @Override

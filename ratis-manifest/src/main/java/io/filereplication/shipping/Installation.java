@@ -21,6 +21,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.jspecify.annotations.Nullable;
@@ -62,6 +63,7 @@ final class Installation {
     private static final Pattern LOG_FILE = Pattern.compile("log_(?:inprogress_)?(\\d+).*");
 
     private final RaftStorage storage;
+    private final SnapshotDirectories home;
     private final SnapshotDirectories directories;
     private final Path stateMachine;
     private final Path markers;
@@ -72,11 +74,12 @@ final class Installation {
     private final Path installed;
     private final NodeLog log;
 
-    private Installation(RaftStorage storage, SnapshotDirectories directories, NodeLog log) {
+    private Installation(RaftStorage storage, SnapshotDirectories home, SnapshotDirectories directories, NodeLog log) {
         this.storage = storage;
+        this.home = home;
         this.directories = directories;
         this.stateMachine = directories.files();
-        this.markers = SnapshotDirectories.inRaft(storage).own();
+        this.markers = home.own();
         this.directory = directories.own();
         this.downloaded = directories.downloaded();
         this.replaced = directory.resolve("replaced");
@@ -85,28 +88,28 @@ final class Installation {
         this.log = log;
     }
 
-    /** Returns the installation with the directories of the last process. */
-    static Installation open(RaftStorage storage, NodeLog log) throws IOException {
-        SnapshotDirectories raft = SnapshotDirectories.inRaft(storage);
+    /** Returns the installation with the directories of the last process. {@code home} is in the Raft directory, and has the markers. */
+    static Installation open(RaftStorage storage, SnapshotDirectories home, NodeLog log) throws IOException {
         if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
             // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
-            deleteAll(raft.own());
+            deleteAll(home.own());
         }
-        Files.createDirectories(raft.own());
-        Path recorded = raft.own().resolve(DIRECTORIES);
+        Files.createDirectories(home.own());
+        Path recorded = home.own().resolve(DIRECTORIES);
         if (!Files.exists(recorded)) {
-            return new Installation(storage, raft, log);
+            return new Installation(storage, home, home, log);
         }
         List<String> paths = Files.readAllLines(recorded);
         if (paths.size() != 2 || !paths.stream().allMatch(path -> path.startsWith("/"))) {
             throw new IOException(recorded + " must have two absolute paths: delete the file, then start again");
         }
-        return new Installation(storage, new SnapshotDirectories(Path.of(paths.get(0)), Path.of(paths.get(1))), log);
+        return new Installation(
+                storage, home, new SnapshotDirectories(Path.of(paths.get(0)), Path.of(paths.get(1))), log);
     }
 
     /** Returns the installation with the directories that the state machine names now. No installation may be under way. */
     Installation moveTo(SnapshotDirectories next) throws IOException {
-        Installation moved = new Installation(storage, next, log);
+        Installation moved = new Installation(storage, home, next, log);
         if (!next.work().equals(directories.work())) {
             // A store in the new place may be left from an earlier group with this id.
             moved.deleteWork();
@@ -118,7 +121,7 @@ final class Installation {
             }
         }
         makeDirectories(next.own());
-        if (next.equals(SnapshotDirectories.inRaft(storage))) {
+        if (next.equals(home)) {
             Files.deleteIfExists(markers.resolve(DIRECTORIES));
         } else if (!next.equals(directories)) {
             replace(markers, DIRECTORIES, (next.files() + "\n" + next.work() + "\n").getBytes(StandardCharsets.UTF_8));
@@ -206,6 +209,15 @@ final class Installation {
         DurableFiles.LOCAL.replace(in.resolve(name), ".new", out -> out.write(content));
     }
 
+    /** Completes the exchange of an interrupted installation. Call this before the state machine is initialized. */
+    void resume() throws IOException {
+        SnapshotId begun = begun();
+        if (begun != null) {
+            log.info(LOG, "goes on installing snapshot {}, which was interrupted", begun);
+            exchange();
+        }
+    }
+
     /** Gives the downloaded files to the state machine. Does nothing if it has them already. */
     void exchange() throws IOException {
         if (!Files.isDirectory(downloaded)) {
@@ -242,6 +254,13 @@ final class Installation {
         try (Stream<Path> files = Files.list(path)) {
             return files.findAny().isEmpty();
         }
+    }
+
+    /** The failure that stops the node. The leader counts the snapshot as installed here, so an older state must not go on. */
+    IOException notLoaded(RaftGroupId group, SnapshotId snapshot, String problem) {
+        return new IOException("The state machine of group " + group + " did not load snapshot " + snapshot + " from "
+                + stateMachine + ": " + problem
+                + ". The node stops, because the group counts on this snapshot. The old files are in " + replaced);
     }
 
     /** The state machine has loaded the snapshot. The next one may be installed now. */

@@ -5,6 +5,7 @@ import java.util.function.LongSupplier;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -52,9 +53,9 @@ final class LogRetention {
     }
 
     /** Takes a snapshot if one is due, and returns the index up to which Ratis may purge its log. */
-    long takeSnapshot() throws IOException {
+    long takeSnapshot(CheckedSupplier<Long, IOException> snapshot) throws IOException {
         updater = Thread.currentThread();
-        long index = isRepeatedCall ? taken : publisher.takeSnapshot();
+        long index = isRepeatedCall ? taken : publisher.takeSnapshot(snapshot);
         isRepeatedCall = false;
         publisher.offerSoon();
         if (index < 0) {
@@ -64,6 +65,12 @@ final class LogRetention {
         // The entry itself stays too, because the leader names it when it sends the next one.
         reported = Math.max(reported, Math.min(taken, leastNeeded.getAsLong() - 1));
         return reported;
+    }
+
+    /** Like {@link #takeSnapshot} if Ratis does not see {@link #lastApplied}, and so requests a snapshot after each entry during a lease. */
+    long takeSnapshotUnlessRepeated(CheckedSupplier<Long, IOException> snapshot) throws IOException {
+        isRepeatedCall = reported < taken && Indexes.applied(own) - taken < entriesPerSnapshot;
+        return takeSnapshot(snapshot);
     }
 
     /**

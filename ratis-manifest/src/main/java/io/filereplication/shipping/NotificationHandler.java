@@ -14,7 +14,6 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
-import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -24,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe: two leaders can send notifications at the same time. Never blocks.
  */
 final class NotificationHandler {
-    private final StateMachine own;
+    private final ApplicationState application;
     private final SnapshotParts parts;
     private final SnapshotInstaller installer;
     private final StoreHistory storeHistory;
@@ -36,8 +35,9 @@ final class NotificationHandler {
 
     private record Notification(long first, long durable) {}
 
-    NotificationHandler(StateMachine own, SnapshotParts parts, SnapshotInstaller installer, StoreHistory storeHistory) {
-        this.own = own;
+    NotificationHandler(
+            ApplicationState application, SnapshotParts parts, SnapshotInstaller installer, StoreHistory storeHistory) {
+        this.application = application;
         this.parts = parts;
         this.installer = installer;
         this.storeHistory = storeHistory;
@@ -58,7 +58,7 @@ final class NotificationHandler {
     /** Ends a download that the log has made unnecessary. */
     void dropObsoleteDownload(RaftLog log) {
         if (installer.installing() == null) {
-            long durable = Indexes.durable(own, log);
+            long durable = application.durableIndex(log);
             installer.ifNotInstalling(() -> parts.download().forgetUpTo(durable));
         }
     }
@@ -68,7 +68,7 @@ final class NotificationHandler {
         SnapshotDownload download = parts.download();
         long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
         boolean isVerified =
-                Indexes.durable(own, division.getRaftLog()) < first && first > 0 && verifyDownload(request);
+                application.durableIndex(division.getRaftLog()) < first && first > 0 && verifyDownload(request);
         GateDecision decision = GateDecision.of(situation(first, division.getRaftLog(), download, isVerified));
         // A former leader would take an index in the reply as a confirmation of its own entries, and commit them.
         // The term is read after the log. Ratis tells that leader the new term with the next heartbeat.
@@ -115,7 +115,7 @@ final class NotificationHandler {
             log.updateCommitIndex(ready.getIndex(), ready.getTerm(), false);
             ready = null;
         }
-        long durable = Indexes.durable(own, log);
+        long durable = application.durableIndex(log);
         Notification before = previous;
         Notification present = new Notification(first, durable);
         // The next notification after a repeated one counts as the first again. If only a reply was lost, the log

@@ -1,7 +1,6 @@
 package io.filereplication.shipping;
 
 import io.filereplication.Checkpoints;
-import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.disk.DurableFiles;
@@ -24,7 +23,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
-import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
@@ -41,8 +39,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ships the checkpoints of a state machine that is not wrapped. The gate, the download, the leases and the recovery are those of a
- * {@link ShippedStateMachine}, which gets its calls from this class instead of from Ratis. An installation has these steps:
+ * Ships the checkpoints of a state machine that is not wrapped. This class drives a {@link ShippedGroup}, which has the download, the leases and
+ * the recovery. An installation has these steps:
  *
  * <ol>
  *   <li>The gate passes the leader's notification when the checkpoint is downloaded. From now on, Ratis rejects log entries.
@@ -58,9 +56,6 @@ import org.slf4j.LoggerFactory;
 public final class OnDemandGroup {
     private static final Logger LOG = LoggerFactory.getLogger(OnDemandGroup.class);
 
-    /** Below the Raft directory. Apart from the files of {@code shipSnapshots()}, whose snapshots have another layout. */
-    private static final String DIRECTORY = FilePath.RESERVED_SEGMENT + "-checkpoints";
-
     private static final Duration POLL_INTERVAL = Duration.ofMillis(50);
     private static final Duration NOTIFICATION_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration RETRY_PAUSE = Duration.ofSeconds(2);
@@ -72,8 +67,8 @@ public final class OnDemandGroup {
     private final RaftServer server;
     private final RaftGroupId group;
     private final RaftStorage storage;
-    private final Path root;
-    private final long entriesPerSnapshot;
+    private final SnapshotDirectories home;
+    private final SnapshotParts.Opener opener;
     private final Scheduler scheduler;
     private final NodeLog log;
 
@@ -81,21 +76,14 @@ public final class OnDemandGroup {
     private final ReentrantReadWriteLock state = new ReentrantReadWriteLock();
 
     /** Replaced after a failed installation. */
-    private volatile Shipped shipped;
+    private volatile ShippedGroup shipped;
 
     private volatile @Nullable Parts parts;
     private volatile @Nullable NotificationProto collecting;
     /** True if the state is unknown after an installation. */
     private volatile boolean isStopped;
 
-    // Only the thread that applies the log uses these two.
-
-    private long taken = RaftLog.INVALID_LOG_INDEX;
-    private long reported = RaftLog.INVALID_LOG_INDEX;
-
     private record Parts(CheckpointSource source, Path downloaded) {}
-
-    private record Shipped(ShippedStateMachine machine, CheckpointAdapter adapter, SnapshotParts.Opener opener) {}
 
     /**
      * Creates a group that does nothing before {@link #open}.
@@ -116,43 +104,42 @@ public final class OnDemandGroup {
         this.checkpoints = checkpoints;
         this.server = server;
         this.group = group;
-        this.root = storage.getStorageDir().getRoot().toPath().resolve(DIRECTORY);
-        this.storage = CheckpointAdapter.storage(storage, root);
-        this.entriesPerSnapshot = RaftServerConfigKeys.Snapshot.autoTriggerThreshold(server.getProperties());
+        this.storage = storage;
+        this.home = SnapshotDirectories.ofCheckpoints(storage);
+        this.opener = opener;
         this.scheduler = scheduler;
         this.log = log;
-        this.shipped = newShipped(opener);
+        this.shipped = newShipped();
     }
 
-    private Shipped newShipped(SnapshotParts.Opener opener) {
-        CheckpointAdapter adapter = new CheckpointAdapter(own);
-        return new Shipped(new ShippedStateMachine(adapter, group, opener, entriesPerSnapshot), adapter, opener);
+    private ShippedGroup newShipped() {
+        long entriesPerSnapshot = RaftServerConfigKeys.Snapshot.autoTriggerThreshold(server.getProperties());
+        return new ShippedGroup(own, new CheckpointAdapter(own, group, home), group, opener, entriesPerSnapshot);
     }
 
-    /** The state machine for the gate. */
-    public ShippedStateMachine machine() {
-        return shipped.machine();
+    public ShippedGroup shipped() {
+        return shipped;
     }
 
     /** Opens the parts, and finishes or drops an interrupted installation. Call it before Ratis opens its log. */
     public void open() throws IOException {
-        Files.createDirectories(root);
-        DurableFiles.LOCAL.sync(root.resolve(".."));
-        Installation last = Installation.open(storage, log);
+        Files.createDirectories(home.work());
+        DurableFiles.LOCAL.sync(home.work().resolve(".."));
+        Installation last = Installation.open(storage, home, log);
         SnapshotId begun = last.begun();
         if (begun != null && Indexes.snapshot(own) < begun.index()) {
             log.info(LOG, "drops an interrupted installation of a snapshot, and keeps its old state");
             last.abort();
         }
-        Shipped now = shipped;
-        now.adapter().load(() -> now.machine().initialize(server, group, storage));
+        last.resume();
+        var unused = shipped.open(server, storage, last, log);
         deleteRest();
     }
 
     /** Deletes the files of an installed checkpoint that the application has left. */
     private void deleteRest() {
         try {
-            FileUtils.deleteFully(storage.getStorageDir().getStateMachineDir());
+            FileUtils.deleteFully(home.files());
         } catch (IOException e) {
             log.failure(LOG, "cannot delete the rest of an installed checkpoint: {}", e.toString());
         }
@@ -188,8 +175,8 @@ public final class OnDemandGroup {
                 }
             }
         };
-        CheckpointSource created =
-                new CheckpointSource(store, database, download::isNeeded, root.resolve("written"), workers, log);
+        CheckpointSource created = new CheckpointSource(
+                store, database, download::isNeeded, home.work().resolve("written"), workers, log);
         created.start();
         parts = new Parts(created, downloaded);
         return created;
@@ -229,16 +216,7 @@ public final class OnDemandGroup {
             return RaftLog.INVALID_LOG_INDEX;
         }
         try {
-            // During a lease Ratis knows only an older snapshot, so it requests one after each entry.
-            boolean isRepeated = reported < taken && Indexes.applied(own) - taken < entriesPerSnapshot;
-            long index = isRepeated ? taken : snapshot.get();
-            if (index < 0) {
-                return index;
-            }
-            taken = index;
-            shipped.adapter().onTaken(index);
-            reported = shipped.machine().takeSnapshot();
-            return reported;
+            return shipped.retention().takeSnapshotUnlessRepeated(snapshot);
         } finally {
             state.readLock().unlock();
         }
@@ -266,17 +244,15 @@ public final class OnDemandGroup {
 
     /** Begins to install the downloaded checkpoint. Called under the group's lock. */
     public CompletableFuture<TermIndex> install(TermIndex first) {
-        return shipped.machine()
-                .notifyInstallSnapshotFromLeader(RoleInfoProto.getDefaultInstance(), first)
-                .thenCompose(begun -> {
-                    CompletableFuture<TermIndex> result = new CompletableFuture<>();
-                    if (begun == null) {
-                        result.complete(begun);
-                    } else {
-                        scheduler.executeSoon(() -> install(begun, result));
-                    }
-                    return result;
-                });
+        return shipped.beginInstallation(first).thenCompose(begun -> {
+            CompletableFuture<TermIndex> result = new CompletableFuture<>();
+            if (begun == null) {
+                result.complete(begun);
+            } else {
+                scheduler.executeSoon(() -> install(begun, result));
+            }
+            return result;
+        });
     }
 
     private void install(TermIndex snapshot, CompletableFuture<TermIndex> result) {
@@ -299,7 +275,7 @@ public final class OnDemandGroup {
                     throw e;
                 }
                 // First, or a restart could take a snapshot that the log has led to for the installed one.
-                Installation.open(storage, log).abort();
+                Installation.open(storage, home, log).abort();
                 log.failure(LOG, "cannot install snapshot {}, will try again: {}", snapshot, e.toString());
                 result.completeExceptionally(e);
                 reopenLater();
@@ -341,11 +317,7 @@ public final class OnDemandGroup {
         Objects.requireNonNull(parts, "parts").source().clear();
         result.complete(snapshot);
         awaitCollected(snapshot, division);
-        Shipped now = shipped;
-        now.adapter().load(() -> {
-            now.machine().pause();
-            now.machine().reinitialize();
-        });
+        shipped.finishInstallation(new SnapshotId(snapshot.getTerm(), snapshot.getIndex()));
         deleteRest();
     }
 
@@ -431,9 +403,8 @@ public final class OnDemandGroup {
     private void reopen() {
         state.writeLock().lock();
         try {
-            Shipped failed = shipped;
-            failed.machine().close();
-            shipped = newShipped(failed.opener());
+            shipped.close();
+            shipped = newShipped();
             open();
         } catch (IOException e) {
             log.failure(LOG, "cannot open its checkpoints again: {}", e.toString());
@@ -444,8 +415,8 @@ public final class OnDemandGroup {
     }
 
     /** Interrupts the application's checkpoint or installation, and closes all parts. */
-    public void close() throws IOException {
+    public void close() {
         scheduler.close();
-        shipped.machine().close();
+        shipped.close();
     }
 }

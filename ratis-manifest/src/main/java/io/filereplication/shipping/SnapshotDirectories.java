@@ -26,6 +26,12 @@ record SnapshotDirectories(Path files, Path work) {
                 absolute(storage.getStorageDir().getRoot()));
     }
 
+    /** The directories for checkpoints. They are apart from those of snapshot files, whose snapshots have another layout. */
+    static SnapshotDirectories ofCheckpoints(RaftStorage storage) {
+        Path work = inRaft(storage).work().resolve(FilePath.RESERVED_SEGMENT + "-checkpoints");
+        return new SnapshotDirectories(work.resolve("sm"), work);
+    }
+
     /**
      * The directories of an initialized state machine. With a snapshot directory of its own, the work directory is the first of these that is
      * on the same file system: one inside {@code getTmpDir()}, the Raft directory, one beside the snapshot directory.

@@ -32,14 +32,14 @@ import org.slf4j.LoggerFactory;
 public final class SnapshotGate implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
 
-    private final Function<RaftGroupId, @Nullable ShippedStateMachine> groups;
+    private final Function<RaftGroupId, @Nullable ShippedGroup> groups;
     private final Duration pause;
 
     /**
      * @param groups returns null for a group that the server does not have
      * @param pause must be below the time between two heartbeats
      */
-    public SnapshotGate(Function<RaftGroupId, @Nullable ShippedStateMachine> groups, Duration pause) {
+    public SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause) {
         this.groups = groups;
         this.pause = pause;
     }
@@ -115,19 +115,19 @@ public final class SnapshotGate implements ServerInterceptor {
     }
 
     private void onHeartbeat(AppendEntriesRequestProto heartbeat) {
-        ShippedStateMachine machine = groups.apply(RaftGroupId.valueOf(
+        ShippedGroup group = groups.apply(RaftGroupId.valueOf(
                 heartbeat.getServerRequest().getRaftGroupId().getId()));
-        if (machine != null) {
-            machine.onHeartbeat(heartbeat);
+        if (group != null) {
+            group.onHeartbeat(heartbeat);
         }
     }
 
     private GateDecision decide(InstallSnapshotRequestProto request) {
         RaftGroupId id =
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
-        ShippedStateMachine machine = groups.apply(id);
+        ShippedGroup group = groups.apply(id);
         long first = request.getNotification().getFirstAvailableTermIndex().getIndex();
-        return machine == null ? new GateDecision.Install(first) : machine.decide(request);
+        return group == null ? new GateDecision.Install(first) : group.decide(request);
     }
 
     private static InstallSnapshotRequestProto withFirst(InstallSnapshotRequestProto request, long first) {

@@ -11,15 +11,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Installs a downloaded snapshot into the application's state machine when Ratis calls for it.
- * {@link Installation} has the steps on the disk.
+ * Installs a downloaded snapshot into the application's state machine. {@link Installation} has the steps on the disk.
  *
  * <p>Thread-safe. The lock of this object keeps the download from changing while its files are installed.
  */
 final class SnapshotInstaller {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotInstaller.class);
 
-    private final Reload reload;
+    private final ApplicationState application;
     private final Installation installation;
     private final SnapshotParts parts;
     private final CatchUpLease lease;
@@ -28,8 +27,9 @@ final class SnapshotInstaller {
     /** The snapshot that Ratis was told to install, until the state machine has loaded it. */
     private volatile @Nullable SnapshotId installing;
 
-    SnapshotInstaller(Reload reload, Installation installation, SnapshotParts parts, CatchUpLease lease) {
-        this.reload = reload;
+    SnapshotInstaller(
+            ApplicationState application, Installation installation, SnapshotParts parts, CatchUpLease lease) {
+        this.application = application;
         this.installation = installation;
         this.parts = parts;
         this.lease = lease;
@@ -87,32 +87,10 @@ final class SnapshotInstaller {
         }
     }
 
-    void pause() {
+    /** Completes the installation that has begun. */
+    void load(SnapshotId snapshot) throws IOException {
         try {
-            reload.pause();
-        } catch (RuntimeException e) {
-            // Ratis 3.3.0 now waits until the next start.
-            parts.log()
-                    .error(
-                            LOG,
-                            "the state machine could not pause, so snapshot {} is installed when this node is started again",
-                            installing,
-                            e);
-            throw e;
-        }
-    }
-
-    /** Reloads the state machine, from the downloaded files if an installation has begun. Returns true in that case. */
-    boolean reinitialize() throws IOException {
-        SnapshotId snapshot = installing;
-        if (snapshot == null) {
-            reload.resume();
-            return false;
-        }
-        try {
-            reload.awaitTransactions();
-            installation.exchange();
-            reload.load(snapshot, installation);
+            application.load(snapshot, installation);
             installation.loaded();
         } catch (IOException | RuntimeException e) {
             parts.log()
@@ -134,6 +112,5 @@ final class SnapshotInstaller {
             installing = null;
         }
         parts.scheduler().executeSoon(this::deleteDiscarded);
-        return true;
     }
 }

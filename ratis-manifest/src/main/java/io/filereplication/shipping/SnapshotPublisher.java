@@ -8,6 +8,7 @@ import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,6 +21,7 @@ final class SnapshotPublisher {
     private static final Duration RETRY_PAUSE = Duration.ofMinutes(1);
 
     private final StateMachine own;
+    private final ApplicationState application;
     private final Path directory;
     private final SnapshotParts parts;
     private final SnapshotInstaller installer;
@@ -45,11 +47,13 @@ final class SnapshotPublisher {
     /** {@code directory} contains the state machine's snapshots. */
     SnapshotPublisher(
             StateMachine own,
+            ApplicationState application,
             Path directory,
             SnapshotParts parts,
             SnapshotInstaller installer,
             StoreHistory storeHistory) {
         this.own = own;
+        this.application = application;
         this.directory = directory;
         this.parts = parts;
         this.installer = installer;
@@ -57,9 +61,9 @@ final class SnapshotPublisher {
     }
 
     /** Lets the state machine write a snapshot, which is not offered meanwhile. Returns its index. */
-    long takeSnapshot() throws IOException {
+    long takeSnapshot(CheckedSupplier<Long, IOException> snapshot) throws IOException {
         unfinished = Math.min(unfinished, Indexes.applied(own));
-        long index = own.takeSnapshot();
+        long index = snapshot.get();
         unfinished = Long.MAX_VALUE;
         return index;
     }
@@ -71,7 +75,7 @@ final class SnapshotPublisher {
         if (history.isEmpty() ? !parts.store().history().isEmpty() : !storeHistory.use(history)) {
             return;
         }
-        SnapshotInfo info = installer.installing() == null ? own.getLatestSnapshot() : null;
+        SnapshotInfo info = installer.installing() == null ? application.snapshotToOffer() : null;
         if (info == null || info.getIndex() < 0 || info.getIndex() >= unfinished) {
             return;
         }

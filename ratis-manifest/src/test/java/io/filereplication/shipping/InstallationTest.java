@@ -56,7 +56,10 @@ class InstallationTest {
     }
 
     private Installation installation() throws IOException {
-        return Installation.open(storage, NodeLog.of(NodeId.of("n1"), new GroupId(new UUID(1, 2)), System::nanoTime));
+        return Installation.open(
+                storage,
+                SnapshotDirectories.inRaft(storage),
+                NodeLog.of(NodeId.of("n1"), new GroupId(new UUID(1, 2)), System::nanoTime));
     }
 
     private static void write(Path in, String text) throws IOException {

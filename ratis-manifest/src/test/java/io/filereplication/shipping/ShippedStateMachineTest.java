@@ -333,24 +333,27 @@ class ShippedStateMachineTest {
     }
 
     private void heartbeat() {
-        machine.onHeartbeat(AppendEntriesRequestProto.newBuilder()
-                .setServerRequest(fromLeader())
-                .setLeaderTerm(leaderTerm)
-                .addCommitInfos(ProtoUtils.toCommitInfoProto(LEADER, leaderCommit))
-                .build());
+        machine.shipped()
+                .onHeartbeat(AppendEntriesRequestProto.newBuilder()
+                        .setServerRequest(fromLeader())
+                        .setLeaderTerm(leaderTerm)
+                        .addCommitInfos(ProtoUtils.toCommitInfoProto(LEADER, leaderCommit))
+                        .build());
     }
 
     private GateDecision notification(long first) {
-        return machine.decide(InstallSnapshotRequestProto.newBuilder()
-                .setServerRequest(fromLeader())
-                .setLeaderTerm(leaderTerm)
-                .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()
-                        .setIndex(12)
-                        .setConfigurationEntry(
-                                RaftConfigurationProto.newBuilder().addPeers(LEADER.getRaftPeerProto())))
-                .setNotification(NotificationProto.newBuilder()
-                        .setFirstAvailableTermIndex(TermIndex.valueOf(1, first).toProto()))
-                .build());
+        return machine.shipped()
+                .decide(InstallSnapshotRequestProto.newBuilder()
+                        .setServerRequest(fromLeader())
+                        .setLeaderTerm(leaderTerm)
+                        .setLastRaftConfigurationLogEntryProto(LogEntryProto.newBuilder()
+                                .setIndex(12)
+                                .setConfigurationEntry(
+                                        RaftConfigurationProto.newBuilder().addPeers(LEADER.getRaftPeerProto())))
+                        .setNotification(NotificationProto.newBuilder()
+                                .setFirstAvailableTermIndex(
+                                        TermIndex.valueOf(1, first).toProto()))
+                        .build());
     }
 
     /** Another member has this snapshot. */
@@ -836,7 +839,7 @@ class ShippedStateMachineTest {
 
         assertThatThrownBy(() -> install(20)).hasMessageContaining("getLastAppliedTermIndex() returns (t:1, i:5)");
         assertThat(own.getLatestSnapshot().getIndex()).isEqualTo(20);
-        assertThat(machine.installations()).isZero();
+        assertThat(machine.shipped().installations()).isZero();
     }
 
     @Test
@@ -848,7 +851,7 @@ class ShippedStateMachineTest {
 
         install(20);
 
-        assertThat(machine.installations()).isOne();
+        assertThat(machine.shipped().installations()).isOne();
     }
 
     @Test

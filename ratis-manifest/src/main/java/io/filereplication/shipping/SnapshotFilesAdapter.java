@@ -14,7 +14,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
@@ -24,13 +25,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes the application's state machine load an installed snapshot, and checks that it has. Supplies two steps that Ratis 3.3.0 demands
- * and its own examples lack: the state {@code PAUSED}, and a new search for the snapshot that {@link SimpleStateMachineStorage} caches.
+ * The state of an application whose snapshots are files. Makes its state machine load an installed snapshot, and checks that it has.
+ * Supplies two steps that Ratis 3.3.0 demands and its own examples lack: the state {@code PAUSED}, and
+ * a new search for the snapshot that {@link SimpleStateMachineStorage} caches.
  *
  * <p>Thread-safe.
  */
-final class Reload {
-    private static final Logger LOG = LoggerFactory.getLogger(Reload.class);
+final class SnapshotFilesAdapter implements ApplicationState {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotFilesAdapter.class);
 
     /** Maximum wait for the transactions that a state machine without {@code pause()} still applies. */
     private static final Duration APPLY_TIMEOUT = Duration.ofMinutes(5);
@@ -44,17 +46,21 @@ final class Reload {
     /** False if the state machine has shown that its applied index says nothing about a loaded snapshot. */
     private volatile boolean setsAppliedIndex = true;
 
-    Reload(StateMachine own, RaftGroupId group) {
+    SnapshotFilesAdapter(StateMachine own, RaftGroupId group) {
         this.own = own;
         this.group = group;
     }
 
-    /**
-     * Call this after a start without an unfinished installation. Ratis applies only the entries after the newest snapshot, so the state
-     * machine has loaded that snapshot, whatever its applied index is.
-     */
-    void onStarted(NodeLog log) {
-        if (Indexes.snapshot(own) > 0 && Indexes.applied(own) <= 0) {
+    @Override
+    public void onStarted(@Nullable SnapshotId interrupted, Installation installation, NodeLog log) throws IOException {
+        if (interrupted != null) {
+            // Most state machines have loaded their newest snapshot at the start.
+            if (problem(interrupted) != null) {
+                pause();
+                reload(interrupted, installation);
+            }
+        } else if (Indexes.snapshot(own) > 0 && Indexes.applied(own) <= 0) {
+            // Ratis applies only the entries after the newest snapshot, so the state machine has loaded that snapshot.
             setsAppliedIndex = false;
             log.warn(
                     LOG,
@@ -63,6 +69,28 @@ final class Reload {
                     own.getLastAppliedTermIndex(),
                     SET_INDEX);
         }
+    }
+
+    @Override
+    public SnapshotDirectories directories(RaftStorage storage) throws IOException {
+        return SnapshotDirectories.of(storage, own.getStateMachineStorage(), group);
+    }
+
+    @Override
+    public long durableIndex(RaftLog log) {
+        return Math.max(Indexes.snapshot(own), Indexes.durable(log));
+    }
+
+    @Override
+    public @Nullable SnapshotInfo snapshotToOffer() {
+        return own.getLatestSnapshot();
+    }
+
+    @Override
+    public void load(SnapshotId snapshot, Installation installation) throws IOException {
+        awaitTransactions();
+        installation.exchange();
+        reload(snapshot, installation);
     }
 
     /** Remembers a transaction until it is applied. */
@@ -93,7 +121,7 @@ final class Reload {
     }
 
     /** Waits for the transactions of a state machine that has not paused. They would change the state after the snapshot is loaded. */
-    void awaitTransactions() throws IOException {
+    private void awaitTransactions() throws IOException {
         if (!ignoresPause()) {
             return;
         }
@@ -119,7 +147,7 @@ final class Reload {
     }
 
     /** Loads the snapshot that the installation has just given to the paused state machine. */
-    void load(SnapshotId snapshot, Installation installation) throws IOException {
+    private void reload(SnapshotId snapshot, Installation installation) throws IOException {
         // Without a file of its kind, loadLatestSnapshot() throws a NullPointerException.
         if (own.getStateMachineStorage() instanceof SimpleStateMachineStorage cache
                 && hasSingleFileSnapshot(installation.directories().files())) {
@@ -130,11 +158,7 @@ final class Reload {
         }
         String problem = problem(snapshot);
         if (problem != null) {
-            // The leader counts the snapshot as installed here, so an older state must not go on.
-            throw new IOException("The state machine of group " + group + " did not load snapshot " + snapshot
-                    + " from " + installation.directories().files() + ": " + problem
-                    + ". The node stops, because the group counts on this snapshot. The old files are in "
-                    + installation.replaced());
+            throw installation.notLoaded(group, snapshot, problem);
         }
     }
 
@@ -156,14 +180,6 @@ final class Reload {
         }
     }
 
-    /** Like {@link #load} after a start, at which most state machines have loaded their newest snapshot already. */
-    void loadUnlessLoaded(SnapshotId snapshot, Installation installation) throws IOException {
-        if (problem(snapshot) != null) {
-            pause();
-            load(snapshot, installation);
-        }
-    }
-
     private static boolean hasSingleFileSnapshot(Path directory) {
         File[] found = directory
                 .toFile()
@@ -174,13 +190,9 @@ final class Reload {
 
     /** Returns null if the state machine has loaded this snapshot. */
     private @Nullable String problem(SnapshotId snapshot) {
-        SnapshotInfo info = own.getLatestSnapshot();
-        TermIndex newest = info == null ? null : info.getTermIndex();
-        // A state machine may write a newer snapshot while it loads this one.
-        if (newest == null
-                || newest.getIndex() < snapshot.index()
-                || (newest.getIndex() == snapshot.index() && newest.getTerm() != snapshot.term())) {
-            return "getLatestSnapshot() returns " + newest;
+        String missing = Indexes.snapshotProblem(own, snapshot);
+        if (missing != null) {
+            return missing;
         }
         return !setsAppliedIndex || Indexes.applied(own) >= snapshot.index()
                 ? null
