@@ -171,7 +171,7 @@ sealed interface Step {
         }
     }
 
-    /** @param isUnmounted the source has an empty directory {@code d}, unless the tree uses that name */
+    /** A sync. If {@code isUnmounted}, the source has an empty directory {@code d}, unless the tree uses that name. */
     record Sync(
             int node, String directory, Map<String, Content> tree, boolean isUnmounted, String tier, boolean deletes)
             implements Step {

@@ -342,7 +342,7 @@ public final class SnapshotDownload {
         if (!isChosenUseful) {
             chosen = null;
         }
-        boolean isUnaffected = state instanceof Fetching || state instanceof Ready
+        boolean isUnaffected = (state instanceof Fetching || state instanceof Ready)
                 ? isChosenUseful
                 : state instanceof Requesting || state instanceof Choosing;
         if (isUnaffected) {
