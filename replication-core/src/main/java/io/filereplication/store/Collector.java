@@ -145,12 +145,19 @@ final class Collector {
                 .map(entry -> journal.removed().get(Names.of(entry)))
                 .filter(Objects::nonNull)
                 .toList();
+        kept.spreadStale(files.stream().filter(Removed::isLost).map(Removed::name), this::isRegistered);
         if (!files.isEmpty() && isAllowed()) {
             long bytes = waitingBytes.addAndGet(countedBytes(files.stream().filter(Removed::isLost)));
             plan(
                     pause(bytes, files.stream().allMatch(trash::takes)),
                     host.manifest().round());
         }
+    }
+
+    private boolean isRegistered(Kept file) {
+        FilePath path = file.path();
+        FileEntry entry = path == null ? null : host.manifest().get(path);
+        return entry != null && entry.sha256().equals(file.sha256());
     }
 
     private static long countedBytes(Stream<Removed> files) {

@@ -17,7 +17,9 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -601,6 +603,20 @@ final class KeptFiles {
     /** Marks each file above 1 MiB as doubtful that has this content and this inode. */
     void doubt(Sha256 sha256, long inode) {
         withContent(sha256).filter(file -> file.inode == inode).forEach(file -> doubt(file.name));
+    }
+
+    /**
+     * Marks the other names of these stale files as stale too, unless {@code isRegistered} accepts them. A rejected move leaves such a name,
+     * which a later move must not trust. Does no I/O.
+     */
+    void spreadStale(Stream<String> names, Predicate<Kept> isRegistered) {
+        names.filter(large::contains)
+                .map(files::get)
+                .filter(Objects::nonNull)
+                .collect(Collectors.groupingBy(Kept::sha256, Collectors.mapping(Kept::inode, Collectors.toSet())))
+                .forEach((sha256, inodes) -> withContent(sha256)
+                        .filter(other -> inodes.contains(other.inode) && !isRegistered.test(other))
+                        .forEach(other -> other.isStale = true));
     }
 
     // Removing files.

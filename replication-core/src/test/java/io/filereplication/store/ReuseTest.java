@@ -427,6 +427,24 @@ final class ReuseTest {
     }
 
     @Test
+    void theLinkOfARejectedMoveIsHashedOnceItsSourceIsDeleted() throws Exception {
+        register(A);
+        assertThat(hold(B)).isTrue();
+        register(A, C);
+        assertThat(receive(C)).isTrue();
+        assertThat(change(List.of(C))).containsExactly(Result.PUBLISHED);
+        register(C);
+        store.remove(List.of(A.path()));
+        disk.rot(Names.inKept(Names.of(B)), 5);
+
+        assertThat(hold(B)).as("promised without a hash").isFalse();
+        assertThat(store.rehash(B, bytes -> {})).isTrue();
+        move(C, B);
+
+        assertSeparateAndIntact("b");
+    }
+
+    @Test
     void aMovedFileStaysReadableWhenItsOldPathIsCollected() throws Exception {
         move(A, B);
         fixture.now = fixture.now.plus(Duration.ofDays(2));
