@@ -99,8 +99,7 @@ class OperationsIT {
                 printf x | dd of=n1/files/reports/small conv=notrunc
                 if cmp reports/small n1/files/reports/small; then exit 1; fi
                 """, "same reports/small n1\n"));
-        around.put(
-                "Rolling upgrade", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
+        around.put("Rolling upgrade", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
         around.put("Stop a node for maintenance", List.of("", ""));
         around.put("Recover from the permanent loss of the quorum", List.of("""
                 for n in n2 n4; do kill -9 $(cat $n/pid); wait $(cat $n/pid) || true; done

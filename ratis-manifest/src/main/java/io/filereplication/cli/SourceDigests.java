@@ -1,9 +1,8 @@
 package io.filereplication.cli;
 
-import java.util.concurrent.atomic.AtomicLong;
-import io.filereplication.disk.FileHasher;
 import io.filereplication.Sha256;
 import io.filereplication.cli.SourceTree.Source;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.Offer;
@@ -13,9 +12,9 @@ import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**

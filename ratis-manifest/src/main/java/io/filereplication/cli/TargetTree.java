@@ -1,9 +1,8 @@
 package io.filereplication.cli;
 
-import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.Sha256;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
@@ -16,7 +15,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
-import java.security.MessageDigest;
 import org.jspecify.annotations.Nullable;
 
 /** The local directory that {@code get -r} fills. No link below it is followed, and no node's storage root is entered. Not thread-safe. */

@@ -3,12 +3,7 @@ package io.filereplication.client;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
-import java.nio.file.FileVisitResult;
-import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -135,7 +130,8 @@ public final class ViewLoop<V> {
             Trees.delete(view);
         } catch (IOException e) {
             if (undeletable.add(view)) {
-                warnings.accept("The old view " + view + " cannot be deleted (" + Reasons.of(e) + "): delete it yourself");
+                warnings.accept(
+                        "The old view " + view + " cannot be deleted (" + Reasons.of(e) + "): delete it yourself");
             }
         }
     }

@@ -109,9 +109,7 @@ final class GroupFiles {
         PeerResolver usual = new OriginFirstResolver(self, members, health);
         PeerResolver resolver = settings.resolver().apply(usual);
         // A program's own resolver decides alone, so no relay comes before its peers.
-        Routes routes = usual.equals(resolver)
-                ? Routes.of(self, members, health, fetcher, context.scheduler())
-                : null;
+        Routes routes = usual.equals(resolver) ? Routes.of(self, members, health, fetcher, context.scheduler()) : null;
         puller = context.own(new Puller(
                 pull,
                 manifest,

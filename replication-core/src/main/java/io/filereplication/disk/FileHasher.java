@@ -1,15 +1,15 @@
 package io.filereplication.disk;
 
-import java.security.MessageDigest;
-import java.io.InputStream;
-import java.io.IOException;
-import io.filereplication.Sha256;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.security.MessageDigest;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;

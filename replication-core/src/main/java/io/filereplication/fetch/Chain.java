@@ -6,16 +6,11 @@ import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.OptionalDouble;
 import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The order in which a new file passes through the members, so that its origin sends it only once.

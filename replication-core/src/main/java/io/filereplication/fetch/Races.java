@@ -9,12 +9,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.OptionalDouble;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -326,7 +322,9 @@ public final class Races {
                     raceNanos = ticker.nanoTime();
                     rivalBytes = 0;
                     FileEntry sample = link.sample;
-                    if (sample != null && !Chain.isRelayed(entry.sizeBytes()) && sample.sizeBytes() > entry.sizeBytes()) {
+                    if (sample != null
+                            && !Chain.isRelayed(entry.sizeBytes())
+                            && sample.sizeBytes() > entry.sizeBytes()) {
                         return new Probe(probe.peer(), sample, 0, Math.min(HEAT_BYTES, sample.sizeBytes()));
                     }
                     long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - HEAT_BYTES);
@@ -344,7 +342,8 @@ public final class Races {
                 } else if (stage == Stage.RACE) {
                     link.sample = null;
                     long raced = ticker.nanoTime() - raceNanos;
-                    link.nextRace = ticker.nanoTime() + Math.max(link.racePause, Math.min(MAX_SLOW_RACE_PAUSE, RACE_SHARE * raced));
+                    link.nextRace = ticker.nanoTime()
+                            + Math.max(link.racePause, Math.min(MAX_SLOW_RACE_PAUSE, RACE_SHARE * raced));
                     link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
                 }
                 link.racer = null;

@@ -1,21 +1,8 @@
 package io.filereplication.fetch;
 
-import io.filereplication.FileEntry;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
-import io.filereplication.PrefixDigests;
 import io.filereplication.time.Ticker;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.HashMap;
-import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.Objects;
-import java.util.OptionalDouble;
-import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The policies that choose the members from which this node gets a file, so that the links of all members work.

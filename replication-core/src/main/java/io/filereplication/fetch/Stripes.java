@@ -1,20 +1,14 @@
 package io.filereplication.fetch;
 
-import io.filereplication.FileEntry;
-import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
-import io.filereplication.time.Ticker;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalDouble;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -177,8 +171,7 @@ public final class Stripes {
         if (absence != Absence.FINAL) {
             long least = absence == Absence.BRIEF ? SECOND / 4 : FIRST_PAUSE;
             returns.put(
-                    peer,
-                    now + pauses.merge(peer, least, (last, min) -> Math.max(min, Math.min(2 * last, MAX_PAUSE))));
+                    peer, now + pauses.merge(peer, least, (last, min) -> Math.max(min, Math.min(2 * last, MAX_PAUSE))));
         }
     }
 }

@@ -1,12 +1,12 @@
 package io.filereplication.pull;
 
-import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.Routes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Pull.Occasion;

@@ -1,8 +1,5 @@
 package io.filereplication.pull;
 
-import io.filereplication.fetch.Stripes;
-import io.filereplication.fetch.Races;
-import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
@@ -10,12 +7,15 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Races;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.Stripes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
@@ -312,8 +312,7 @@ final class PullAttempt {
         }
         List<NodeId> others = new ArrayList<>(routes.leastBusy().well(peers, entry));
         others.removeAll(pull.sentBadBytes);
-        return Stripes.of(
-                peer, others, entry.sizeBytes() - file().partial().length());
+        return Stripes.of(peer, others, entry.sizeBytes() - file().partial().length());
     }
 
     /** The peer that sent the latest chunk in a fetch from {@code peer}. */

@@ -1,11 +1,10 @@
 package io.filereplication.pull;
 
-import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.Pull.State;
 import io.filereplication.time.Backoff;

@@ -1,9 +1,9 @@
 package io.filereplication.pull;
 
-import io.filereplication.fetch.Routes;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.Routes;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullAttempt.Verdict;
 import io.filereplication.store.LocalFiles;

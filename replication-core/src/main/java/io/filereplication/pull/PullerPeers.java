@@ -3,7 +3,6 @@ package io.filereplication.pull;
 import io.filereplication.Membership;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.PeerProbe;
 import io.filereplication.fetch.Routes;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;

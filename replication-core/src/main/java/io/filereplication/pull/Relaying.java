@@ -1,10 +1,10 @@
 package io.filereplication.pull;
 
-import io.filereplication.fetch.Races;
-import io.filereplication.fetch.Chain;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.PeerProbe;
+import io.filereplication.fetch.Races;
 import io.filereplication.fetch.Routes;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
@@ -38,12 +38,7 @@ final class Relaying {
     private int legs;
 
     /** {@code candidates} are the peers to try after the relays. */
-    Relaying(
-            Routes routes,
-            Scheduler scheduler,
-            ActiveThreads threads,
-            FileEntry entry,
-            List<NodeId> candidates) {
+    Relaying(Routes routes, Scheduler scheduler, ActiveThreads threads, FileEntry entry, List<NodeId> candidates) {
         this.chain = routes.chain();
         this.races = routes.races();
         this.probes = routes.probes();

@@ -60,7 +60,8 @@ final class RoutesTest {
                 List<NodeId> relays = routesOf(one.value()).chain().relays(putBy(origin.value()));
                 for (NodeId other : GROUP.members()) {
                     boolean isBefore = relays.contains(other) || (other.equals(origin) && !one.equals(origin));
-                    assertThat(routesOf(other.value()).chain().feeds(one, origin)).isEqualTo(isBefore);
+                    assertThat(routesOf(other.value()).chain().feeds(one, origin))
+                            .isEqualTo(isBefore);
                     assertThat(isBefore && routesOf(one.value()).chain().feeds(other, origin))
                             .isFalse();
                 }

@@ -210,8 +210,7 @@ final class StripedFetchTest extends FetchFixture {
     @Test
     void aRangeGoesToThePeerThatIsNearlyDoneAndNotToOneThatHasJustBegunOrIsLate() {
         long rangeNanos = 100_000_000;
-        Stripes stripes =
-                Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
+        Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0), stripes.assign(MIB, 0)))
                 .containsExactly(PEER, second.id, third.id);
         stripes.begins(PEER, 2 * rangeNanos);

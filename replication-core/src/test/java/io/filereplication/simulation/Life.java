@@ -289,9 +289,7 @@ final class Life {
                 watched,
                 watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
                 members,
-                world.variant().relays(node)
-                        ? Routes.of(node.id(), members, health, real, scheduler)
-                        : null);
+                world.variant().relays(node) ? Routes.of(node.id(), members, health, real, scheduler) : null);
         PullerHost host = new PullerHost(
                 world.variant().opened(apply.opened()),
                 application,

@@ -1,9 +1,8 @@
 package io.filereplication.node.backup;
 
-import java.util.concurrent.atomic.AtomicBoolean;
-import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.Sha256;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.node.control.CommandFailure;
 import java.io.IOException;
 import java.io.InputStream;
@@ -12,10 +11,10 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
-import java.security.MessageDigest;
 import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 
 /**

@@ -1,6 +1,5 @@
 package io.filereplication.node.backup;
 
-import io.filereplication.disk.Trees;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
@@ -8,6 +7,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.node.backup.BackupCheck.Found;
 import io.filereplication.node.backup.Backups.State;
 import io.filereplication.node.control.CommandFailure;

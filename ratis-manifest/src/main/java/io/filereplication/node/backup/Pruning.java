@@ -1,8 +1,8 @@
 package io.filereplication.node.backup;
 
-import io.filereplication.disk.Trees;
 import io.filereplication.FileEntry;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.node.backup.Backups.State;
 import io.filereplication.node.control.CommandFailure;
 import java.io.IOException;

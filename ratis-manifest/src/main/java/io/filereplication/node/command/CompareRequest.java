@@ -1,12 +1,10 @@
 package io.filereplication.node.command;
 
-import java.nio.channels.Channels;
-import java.util.concurrent.atomic.AtomicLong;
-import io.filereplication.disk.FileHasher;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.Sha256;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.command.Conversation.DisconnectedException;
@@ -22,13 +20,13 @@ import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.File;
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
-import java.security.MessageDigest;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Gives a command what it needs to compare a directory with the registered files: their entries, and the digests of its sources. */
@@ -91,8 +89,9 @@ final class CompareRequest {
                         conversation.progress("comparing", done.get(), file.size(), true);
                     }
                 });
-                ContentProto.Builder content =
-                        ContentProto.newBuilder().setSizeBytes(done.get()).setSha256(ByteString.copyFrom(sha256.toBytes()));
+                ContentProto.Builder content = ContentProto.newBuilder()
+                        .setSizeBytes(done.get())
+                        .setSha256(ByteString.copyFrom(sha256.toBytes()));
                 conversation.reply(ReplyProto.newBuilder().setContent(content).build());
             }
         }
