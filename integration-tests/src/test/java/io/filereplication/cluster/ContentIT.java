@@ -56,6 +56,11 @@ class ContentIT {
                 expected.put("copy", LARGE);
             }
             put(2, "put again", LARGE);
+            put(2, "a", LARGE);
+            cluster.assertConverged(expected);
+            assertThat(cluster.node(2).files().delete(FilePath.of("a"))).isTrue();
+            expected.remove("a");
+            cluster.assertConverged(expected);
             try (FileChange change = cluster.node(1).files().change()) {
                 change.restore(cluster.node(1).files().deleted("a").get(0)).commit();
                 expected.put("a", LARGE);

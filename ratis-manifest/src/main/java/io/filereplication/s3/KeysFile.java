@@ -59,7 +59,7 @@ final class KeysFile {
     private volatile Map<String, AccessKey> keys;
     private String text;
     /** The text of the previous read, which may not be in use. */
-    private String previous = "";
+    private String previous;
 
     private volatile @Nullable String problem;
 
@@ -67,6 +67,7 @@ final class KeysFile {
     KeysFile(Path path) throws IOException {
         this.path = path;
         this.text = read(path);
+        this.previous = text;
         this.keys = parse(text, path.toString());
     }
 

@@ -298,6 +298,17 @@ class ConnectionsTest extends WithEndpoint {
     }
 
     @Test
+    void aFileOfKeysThatIsBeingRewrittenAtTheStartLocksNobodyOut() throws Exception {
+        Files.writeString(s3.keys, Fixture.profile("new", ""));
+        KeysFile keys = new KeysFile(s3.keys);
+
+        Files.writeString(s3.keys, "");
+        keys.reload();
+
+        assertThat(keys.get("new")).isNotNull();
+    }
+
+    @Test
     void readsQuotesCommentsAndListsOfKeysAsMeant() throws Exception {
         Files.writeString(s3.keys, """
                 [a] # quoted
