@@ -71,6 +71,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private final AtomicBoolean isRecordQueued = new AtomicBoolean();
 
+    /** True once a member has reported the history of a manifest, which shows that the group's log is not foreign. */
+    private volatile boolean hasMemberWithManifest;
+
     /** Only {@link #update} writes this field. */
     private volatile LogState state;
 
@@ -186,7 +189,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return false;
         }
         LocalLog log = open.log();
+        // A node that has lost its log must not wait for entries: in an idle group, only its session brings them.
         return !mayBeForeignLog
+                || (hasMemberWithManifest && log.hasLeader() && host.manifest().stopped() == null)
                 || host.manifest().history() != null
                 || (host.manifest().stopped() == null && (log.isLeaderReady() || log.expectedHistory() != null));
     }
@@ -393,6 +398,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
         @Override
         public void onReply(NodeId member, MemberLog reply) {
+            if (reply.history() != null && !reply.history().isEmpty()) {
+                hasMemberWithManifest = true;
+            }
             var unused = update(new LogState.Response(member, reply));
         }
     }

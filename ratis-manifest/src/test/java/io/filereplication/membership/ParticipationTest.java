@@ -443,6 +443,20 @@ final class ParticipationTest {
         assertThat(node.mayWrite()).isTrue();
     }
 
+    @Test
+    void anApplicationsEmptyNodeOpensItsSessionOnceAMemberHasAManifest() {
+        enrollment = null;
+        hasLeader = true;
+        response = member("n1", "n2").setHistory("");
+        start(-1);
+        check();
+        assertThat(node.mayWrite()).isFalse();
+
+        response = member("n1", "n2");
+        check();
+        assertThat(node.mayWrite()).isTrue();
+    }
+
     /** All entries have term 1, and are committed. */
     private RaftServer.Division division() {
         RaftLog log = fake(RaftLog.class, (method, arguments) -> switch (method) {
