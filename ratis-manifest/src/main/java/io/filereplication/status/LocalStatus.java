@@ -245,7 +245,7 @@ public final class LocalStatus {
                     "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
         }
         problems.addAll(otherProblems.get());
-        puller.problem().ifPresent(problems::add);
+        puller.problem().ifPresent(why -> problems.add(describeDisplaced() + why + ". Run 'verify --accept' for that"));
         puller.undeleted().ifPresent(problems::add);
         if (stats.get(PullNumber.WITHOUT_ROOM) > 0) {
             problems.add(stats.get(PullNumber.WITHOUT_ROOM)
@@ -266,6 +266,21 @@ public final class LocalStatus {
         }
         problems.addAll(PrivateAccess.problems());
         return problems;
+    }
+
+    private String describeDisplaced() {
+        List<String> paths = files.displaced().stream()
+                .map(file -> file.entry().path().value())
+                .distinct()
+                .toList();
+        if (paths.isEmpty()) {
+            return "";
+        }
+        int named = Math.min(paths.size(), LocalFiles.Surplus.MOST_NAMED);
+        return "The manifest has replaced files of the former history, which may be newer: "
+                + String.join(", ", paths.subList(0, named))
+                + (named < paths.size() ? " and " + (paths.size() - named) + " more" : "")
+                + ". Before 'verify --accept', 'restore --list' on this node shows them, and 'restore --replace PATH' brings one back. ";
     }
 
     private List<NodeStatus.Failure> failures() {

@@ -789,7 +789,7 @@ final class FileReplicationTest {
         node.collect();
         assertThat(node.published(A)).isEqualTo(BYTES);
         assertThat(node.puller.problem())
-                .hasValueSatisfying(why -> assertThat(why).contains("'verify --accept'"));
+                .hasValueSatisfying(why -> assertThat(why).contains("acceptManifestAsync"));
 
         CompletableFuture<Void> accepted = node.files.acceptManifestAsync();
         node.collect();
@@ -803,7 +803,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aFileOfAFormerHistoryThatTheManifestReplacesIsNamedAndCanBeRestored() throws Exception {
+    void aFileOfAFormerHistoryThatTheManifestReplacesCanBeRestored() throws Exception {
         node.startPulling();
         put(A, "replaced in the former history".getBytes(StandardCharsets.UTF_8))
                 .join();
@@ -814,7 +814,6 @@ final class FileReplicationTest {
         FileEntry older = put(A, "older".getBytes(StandardCharsets.UTF_8)).join();
         node.collect();
 
-        assertThat(node.puller.problem().orElseThrow()).contains("may be newer: d/a.", "'restore --replace PATH'");
         assertThat(node.files.deleted("")).extracting(DeletedFile::entry).containsExactly(former);
         try (FileChange change = node.files.change()) {
             CompletableFuture<?> restored = change.restore(

@@ -517,12 +517,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList();
     }
 
-    /**
-     * The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. Also names the
-     * {@linkplain LocalFiles#displaced files that the manifest has replaced}.
-     */
+    /** The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. */
     public Optional<String> problem() {
-        return Optional.ofNullable(files.distrust()).map(why -> describeDisplaced() + why);
+        return Optional.ofNullable(files.distrust());
     }
 
     /** Names a deleted file that this node's disk has refused to remove, if there is one. */
@@ -532,22 +529,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .findFirst()
                 .map(first -> "Deleted files that cannot be removed from this disk: "
                         + (all.size() >= LocalFiles.MAX_UNDELETED ? "at least " : "") + all.size() + ", such as "
-                        + first.getKey() + ". " + first.getValue() + ". Then run 'catch-up'");
-    }
-
-    private String describeDisplaced() {
-        List<String> paths = files.displaced().stream()
-                .map(file -> file.entry().path().value())
-                .distinct()
-                .toList();
-        if (paths.isEmpty()) {
-            return "";
-        }
-        int named = Math.min(paths.size(), LocalFiles.Surplus.MOST_NAMED);
-        return "The manifest has replaced files of the former history, which may be newer: "
-                + String.join(", ", paths.subList(0, named))
-                + (named < paths.size() ? " and " + (paths.size() - named) + " more" : "")
-                + ". Before 'verify --accept', 'restore --list' on this node shows them, and 'restore --replace PATH' brings one back. ";
+                        + first.getKey() + ". " + first.getValue() + ". Then start a scan (runCatchUp)");
     }
 
     @Override

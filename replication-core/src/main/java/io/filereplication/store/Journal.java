@@ -100,6 +100,9 @@ final class Journal implements AutoCloseable {
     private final Set<FilePath> changing = ConcurrentHashMap.newKeySet();
 
     private final Map<Note, String> notes = new ConcurrentHashMap<>();
+    /** The time of the record that has the last {@link Note#DISTRUST}; 0 if unknown. */
+    private volatile long distrustMillis;
+
     private volatile long appliedIndex = -1;
 
     // Guarded by the store's lock.
@@ -488,6 +491,12 @@ final class Journal implements AutoCloseable {
         return removed;
     }
 
+    /** Returns when {@link Note#DISTRUST} was written, or null if a build up to 0.3.0 has compacted the journal since. */
+    @Nullable
+    Instant distrustedAt() {
+        return distrustMillis == 0 ? null : Instant.ofEpochMilli(distrustMillis);
+    }
+
     /** Returns the text of the note, or an empty string. */
     String note(Note note) {
         return notes.getOrDefault(note, "");
@@ -696,6 +705,9 @@ final class Journal implements AutoCloseable {
                             : new Removed(file, known.isLost(), known.appliedIndex()));
         }
         takenPaths += record.taken().size();
+        if (record.notes().containsKey(Note.DISTRUST)) {
+            distrustMillis = record.atMillis();
+        }
         notes.putAll(record.notes());
         // An operator has confirmed an older manifest, so the applied index may go back.
         boolean isTrusted = "".equals(record.notes().get(Note.DISTRUST));
@@ -773,7 +785,7 @@ final class Journal implements AutoCloseable {
     private void restate(Disk.Writer next, Part part, List<PublishedFile> files, List<DeletedFile> gone)
             throws StorageException {
         Map<Note, String> texts = part == Part.END_OF_BEGINNING ? notes : Map.of();
-        ByteBuffer frame = frame(new JournalRecord(part, 0, appliedIndex, files, List.of(), gone, texts));
+        ByteBuffer frame = frame(new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), gone, texts));
         next.write(frame, next.length());
     }
 

@@ -42,7 +42,7 @@ import java.util.TreeMap;
  * enabled. An older build rejects the journal and changes nothing.
  *
  * @param part the part of the journal that contains the record
- * @param atMillis time of writing
+ * @param atMillis time of writing. In the beginning of a journal: the time of the last {@link Note#DISTRUST}, or 0
  * @param appliedIndex the manifest's applied index on this node
  * @param given files that got their path
  * @param taken paths that lost their file

@@ -37,8 +37,6 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.Predicate;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -74,9 +72,6 @@ public final class Store implements LocalFiles {
     private static final String LOST_AND_FOUND = "lost+found";
 
     private static final String MISNAMED = "has a name that no path can have: rename it";
-
-    /** The time in the note of {@link #distrust}. It is a part of the text, because older builds reject a new kind of note. */
-    private static final Pattern NOTICED = Pattern.compile("\\(noticed at ([-+0-9T:.]+Z)\\)");
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
@@ -453,7 +448,7 @@ public final class Store implements LocalFiles {
             note(Map.of(
                     Note.DISTRUST,
                     why + ": the Raft directory was lost or restored, or belongs to another cluster. No file is removed"
-                            + " here until 'verify --accept' says that the manifest is right (noticed at "
+                            + " here until the manifest is accepted with acceptManifestAsync (noticed at "
                             + Instant.ofEpochMilli(parts.now()) + ")"));
         }
     }
@@ -504,12 +499,10 @@ public final class Store implements LocalFiles {
 
     @Override
     public List<DeletedFile> displaced() {
-        String why = distrust();
-        if (why == null) {
+        if (distrust() == null) {
             return List.of();
         }
-        Matcher noticed = NOTICED.matcher(why);
-        Instant since = noticed.find() ? Instant.parse(noticed.group(1)) : null;
+        Instant since = journal.distrustedAt();
         // Nothing leaves kept/ meanwhile.
         return journal.removed().values().stream()
                 .map(Removed::file)

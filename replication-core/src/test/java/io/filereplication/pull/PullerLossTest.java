@@ -493,8 +493,8 @@ class PullerLossTest {
             node.assertHere(young);
             assertThat(node.removed).isEmpty();
             assertThat(node.puller.problem())
-                    .hasValueSatisfying(text ->
-                            assertThat(text).contains(new UUID(0, 1) + ",", new UUID(0, 2) + ":", "verify --accept"));
+                    .hasValueSatisfying(text -> assertThat(text)
+                            .contains(new UUID(0, 1) + ",", new UUID(0, 2) + ":", "acceptManifestAsync"));
         }
 
         node.files.files().trust();

@@ -92,13 +92,15 @@ final class JournalTest {
         publish(journal, 1, file("a", 1), file("b", 2));
         publish(journal, 2, file("a", 3), file("c", 4).doubted());
         change(journal, JournalRecord.ofSwitch(2_000, 3, List.of(), List.of(FilePath.of("b"))));
-        journal.note(Map.of(Note.SCRUB, "half"), 2_001, 3);
+        journal.note(Map.of(Note.DISTRUST, "another history"), 2_001, 3);
+        journal.note(Map.of(Note.SCRUB, "half"), 2_002, 3);
         for (int i = 0; i < 2; i++) {
             journal.close();
             disk = disk.losePower();
             journal = open();
             assertThat(files(journal)).isEqualTo("a:3 c:4?");
             assertThat(journal.note(Note.SCRUB)).isEqualTo("half");
+            assertThat(journal.distrustedAt()).isEqualTo(Instant.ofEpochMilli(2_001));
             assertThat(journal.appliedIndex()).isEqualTo(3);
             assertThat(journal.removed().values().stream().map(Removed::file))
                     .extracting(file -> file.entry().path() + "@" + file.at().toEpochMilli())

@@ -694,7 +694,7 @@ final class StoreTest {
         fixture.manifest.applyUpTo(1);
         restart();
 
-        assertThat(store.distrust()).contains("another cluster").contains("verify --accept");
+        assertThat(store.distrust()).contains("another cluster").contains("acceptManifestAsync");
         assertThat(remove(A)).containsExactly(Removal.NOTHING);
         FileEntry again = entry("d/a", LARGE, 7);
         fixture.manifest.register(again);
