@@ -423,7 +423,7 @@
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>
               <additionalJOption>-J-XX:+UseSerialGC</additionalJOption>
             </additionalJOptions>
-            <excludePackageNames>io.filereplication.*.proto:io.filereplication.cli:io.filereplication.node:io.filereplication.node.*</excludePackageNames>
+            <excludePackageNames>io.filereplication.*.proto:io.filereplication.cli:io.filereplication.cli.*:io.filereplication.node:io.filereplication.node.*</excludePackageNames>
             <notimestamp>true</notimestamp>
             <quiet>true</quiet>
           </configuration>

@@ -47,6 +47,13 @@ class RatisArchitectureTest {
                     recovery,   stream client status metrics shipping membership upgrade plugin s3 node cli
                     plugin,     s3 node cli
                     node,       cli
+                    cli.console, cli.session cli.change cli.cluster cli.read cli.sync cli.backup cli.server
+                    cli.session, cli.change cli.cluster cli.read cli.sync cli.backup cli.server
+                    cli.change,  cli.cluster cli.read cli.sync cli.backup cli.server
+                    cli.cluster, cli.read cli.sync cli.backup cli.server
+                    cli.read,    cli.sync cli.backup cli.server
+                    cli.sync,    cli.backup cli.server
+                    cli.backup,  cli.server
                     """)
     void doesNotDependOnThePackagesAbove(String layer, String above) {
         noClasses()
@@ -64,6 +71,17 @@ class RatisArchitectureTest {
                 .resideInAnyPackage(
                         patterns(
                                 "ids workaround tls manifest stream client status metrics shipping membership upgrade recovery plugin s3 node cli"))
+                .check(CLASSES);
+    }
+
+    /** A command belongs in the package of its feature. */
+    @Test
+    void onlyEntryPointsAreDirectlyInCli() {
+        classes()
+                .that()
+                .resideInAPackage(ROOT + ".cli")
+                .should()
+                .haveNameMatching(".*\\.(Main|Completion|ClassArchive|package-info)(\\$.*)?")
                 .check(CLASSES);
     }
 
@@ -173,7 +191,7 @@ class RatisArchitectureTest {
     void onlyTheProgramChangesWhatBelongsToTheWholeJvm() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(ROOT + ".cli")
+                .resideOutsideOfPackages(ROOT + ".cli", ROOT + ".cli.server")
                 .should()
                 .callMethodWhere(DescribedPredicate.describe(
                         "changes the whole JVM",

@@ -93,11 +93,16 @@ public final class CommandServer {
     /** The library that these tests are compiled with has no commands: only the command-line jar has them. */
     private static int run(InputStream in, PrintStream out, PrintStream err, String... arguments) {
         try {
-            Class<?> streams = Class.forName("io.filereplication.cli.Streams");
+            // Found by its name alone, because Streams is in another package in released jars.
+            Method run = Arrays.stream(
+                            Class.forName("io.filereplication.cli.Main").getDeclaredMethods())
+                    .filter(method -> method.getName().equals("run"))
+                    .findAny()
+                    .orElseThrow(NoSuchMethodException::new);
+            Class<?> streams = run.getParameterTypes()[0];
             Constructor<?> made = streams.getDeclaredConstructor(
                     InputStream.class, PrintStream.class, PrintStream.class, boolean.class);
             made.setAccessible(true);
-            Method run = Class.forName("io.filereplication.cli.Main").getDeclaredMethod("run", streams, String[].class);
             run.setAccessible(true);
             return (int) run.invoke(null, made.newInstance(in, out, err, false), arguments);
         } catch (ReflectiveOperationException e) {

@@ -59,7 +59,7 @@ final class Fr {
     }
 
     static Said run(List<String> arguments) throws ReflectiveOperationException {
-        Class<?> streams = type("cli.Streams");
+        Class<?> streams = type("cli.console.Streams");
         Constructor<?> made =
                 streams.getDeclaredConstructor(InputStream.class, PrintStream.class, PrintStream.class, boolean.class);
         made.setAccessible(true);

@@ -1,6 +1,14 @@
 package io.filereplication.cli;
 
 import io.filereplication.Attributes;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.NodeOption;
+import io.filereplication.cli.sync.Comparison;
+import io.filereplication.cli.sync.DigestCache;
+import io.filereplication.cli.sync.Excludes;
+import io.filereplication.cli.sync.SourceDigests;
+import io.filereplication.cli.sync.SourceTree;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.proto.ControlProtocol;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;

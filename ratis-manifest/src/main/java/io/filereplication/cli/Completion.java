@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.cli.console.Streams;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;

@@ -1,5 +1,29 @@
 package io.filereplication.cli;
 
+import io.filereplication.cli.backup.BackupCommand;
+import io.filereplication.cli.backup.RestoreCommand;
+import io.filereplication.cli.change.ChangeCommand;
+import io.filereplication.cli.change.CopyCommand;
+import io.filereplication.cli.change.RegisterCommand;
+import io.filereplication.cli.change.RmCommand;
+import io.filereplication.cli.change.TrashCommand;
+import io.filereplication.cli.cluster.CatchUpCommand;
+import io.filereplication.cli.cluster.MemberCommand;
+import io.filereplication.cli.cluster.StatusCommand;
+import io.filereplication.cli.cluster.VerifyCommand;
+import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.read.DuCommand;
+import io.filereplication.cli.read.GetCommand;
+import io.filereplication.cli.read.LsCommand;
+import io.filereplication.cli.read.StatCommand;
+import io.filereplication.cli.read.ViewCommand;
+import io.filereplication.cli.server.NodeCommand;
+import io.filereplication.cli.server.RecoverCommand;
+import io.filereplication.cli.server.SecretCommand;
+import io.filereplication.cli.sync.PutCommand;
+import io.filereplication.cli.sync.SyncCommand;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -125,7 +149,7 @@ public final class Main {
     }
 
     /** Runs one command and returns its exit code. */
-    static int run(Streams streams, String... args) {
+    public static int run(Streams streams, String... args) {
         if (args.length > 0 && args[0].equals("help")) {
             return help(streams, Arrays.copyOfRange(args, 1, args.length));
         }

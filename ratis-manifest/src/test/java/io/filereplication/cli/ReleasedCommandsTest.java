@@ -4,6 +4,7 @@ import static io.filereplication.compatibility.ReleasedList.assertStillHasAll;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;

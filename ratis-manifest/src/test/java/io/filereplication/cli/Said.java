@@ -2,6 +2,7 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.ExitCode;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -12,13 +13,13 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 
 /** The exit code and the output of a command that ran in this JVM. */
-record Said(int code, String out, String err) {
+public record Said(int code, String out, String err) {
     /** Runs a command with {@code input} as its standard input. */
-    static Said run(String input, List<String> arguments) {
+    public static Said run(String input, List<String> arguments) {
         return run(input, arguments, false);
     }
 
-    static Said run(String input, List<String> arguments, boolean isTerminal) {
+    public static Said run(String input, List<String> arguments, boolean isTerminal) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Streams streams = new Streams(
@@ -30,13 +31,13 @@ record Said(int code, String out, String err) {
         return new Said(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }
 
-    Said succeeds() {
+    public Said succeeds() {
         assertThat(code).as("%s%s", out, err).isEqualTo(ExitCode.OK.number());
         return this;
     }
 
     /** The objects that a command with {@code --json} printed, one for each line. */
-    List<JsonObject> json() {
+    public List<JsonObject> json() {
         return json(out);
     }
 

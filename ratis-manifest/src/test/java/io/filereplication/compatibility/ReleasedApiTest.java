@@ -53,6 +53,13 @@ class ReleasedApiTest {
         assertThat(types).isEqualTo(ApiSignatures.MORE_TYPES);
     }
 
+    /** Their classes are public only for each other, and the library's jar does not have them. */
+    @Test
+    void noTypeOfTheCommandLineOrTheNodeIsPartOfTheApi() throws Exception {
+        assertThat(new ApiSignatures(CLASSES).names())
+                .noneMatch(name -> name.matches("io/filereplication/(cli|node)/.*"));
+    }
+
     private static Set<String> names(Path jar) throws IOException {
         try (JarFile file = new JarFile(jar.toFile())) {
             return file.stream()

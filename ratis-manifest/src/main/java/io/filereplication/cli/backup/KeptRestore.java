@@ -1,0 +1,242 @@
+package io.filereplication.cli.backup;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.change.Parts;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.read.LsCommand;
+import io.filereplication.manifest.Change;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.LongSummaryStatistics;
+import java.util.Set;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** Executes {@code restore PATH}: chooses among the deleted and replaced versions that the node keeps, and registers them again. Used once. */
+final class KeptRestore {
+    /** Deletes that are further apart are separate events, such as a compaction and a mistake. Undoing both would show rows twice. */
+    private static final Duration ONE_EVENT = Duration.ofMinutes(10);
+
+    /**
+     * The options of the command.
+     *
+     * @param version the version of the one named file, or null for the last one of each file
+     * @param since only files that have lost their path in this time, or null
+     */
+    record Options(
+            boolean replace,
+            @Nullable String version,
+            @Nullable Duration since,
+            boolean dryRun) {}
+
+    private final RestoreCommand command;
+    private final Streams streams;
+    private final RestoredPaths paths;
+    private final Options options;
+    private final Instant now;
+    /** Paths whose last version this node still shows, so that it is not among the kept ones. */
+    private final Set<FilePath> outdated = new HashSet<>();
+    /** The times at which the chosen files of directories lost their paths, in milliseconds. */
+    private final LongSummaryStatistics times = new LongSummaryStatistics();
+
+    private final Set<String> unrestored;
+    private long replacedStay;
+
+    KeptRestore(RestoreCommand command, RestoredPaths paths, Options options, Instant now) throws CommandFailure {
+        this.command = command;
+        this.streams = command.streams;
+        this.paths = paths;
+        this.options = options;
+        this.now = now;
+        this.unrestored = new LinkedHashSet<>(paths.named());
+        if (paths.named().size() > Change.MAX_OPERATIONS) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    paths.named().size() + " paths are more than the limit of " + Change.MAX_OPERATIONS
+                            + ": name their directory, with a '/' at its end");
+        }
+        if (options.version() != null && (paths.named().size() > 1 || hasDirectory())) {
+            throw new CommandFailure(ExitCode.USAGE, "--from-version is a version of one file: name only that file");
+        }
+    }
+
+    private boolean hasDirectory() {
+        return paths.named().stream().anyMatch(RestoredPaths::isDirectory);
+    }
+
+    int run(Commit commit) throws CommandFailure, IOException {
+        try (Parts parts = Parts.inSafeOrder()) {
+            if (!choose(parts)) {
+                return runOnOlderNode(commit);
+            }
+            requireOneEvent();
+            requireUnregistered();
+            int code = options.dryRun() ? Commit.preview(parts, command) : commit.runAll(parts, command);
+            report();
+            return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
+        } catch (UncheckedIOException e) {
+            throw e.getCause();
+        }
+    }
+
+    private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
+        if (hasDirectory() || options.version() != null || options.since() != null || options.dryRun()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The node has an older build, which restores only deleted files: name each, without options");
+        }
+        for (String path : paths.named()) {
+            commit.add(Operation.restoreDeleted(Paths.file(path), options.replace()));
+        }
+        return commit.run(command);
+    }
+
+    /** Returns false if the node has an older build. */
+    private boolean choose(Parts parts) throws CommandFailure {
+        VersionsProto.Builder request = VersionsProto.newBuilder();
+        request.addAllRestored(paths.outermost());
+        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts));
+        try (ControlClient client = command.node.connect()) {
+            var done = client.runIfKnown(
+                    RequestProto.newBuilder().setVersions(request).build(), reply -> {
+                        if (reply.hasFinding()) {
+                            outdated.add(
+                                    FilePath.ofUtf8(reply.getFinding().getPath().toByteArray()));
+                        } else if (reply.hasDeleted()) {
+                            versions.accept(reply);
+                        } else {
+                            Progress.NONE.show(reply, streams);
+                        }
+                    });
+            versions.end();
+            return done != null;
+        }
+    }
+
+    private void choose(List<KeptVersions.Version> ofPath, Parts parts) throws CommandFailure {
+        FilePath path = ofPath.get(0).entry().path();
+        KeptVersions.Version chosen = ofPath.stream()
+                .filter(this::isWanted)
+                .max(Comparator.comparing(KeptVersions.Version::at)
+                        .thenComparing(version -> version.entry().contentLsn()))
+                .orElse(null);
+        if (!paths.match(path) || chosen == null || outdated.contains(path)) {
+            return;
+        }
+        boolean isNamed = paths.named().contains(path.value());
+        FileEntry present = chosen.present();
+        if (present != null && !options.replace()) {
+            if (isNamed) {
+                throw registered(present, "add --replace");
+            }
+            replacedStay++;
+            return;
+        }
+        if (!isNamed) {
+            times.accept(chosen.at().toEpochMilli());
+        }
+        for (FilePath above = path.parent(); above != null; above = above.parent()) {
+            unrestored.remove(above.value() + "/");
+        }
+        unrestored.remove(path.value());
+        if (options.dryRun()) {
+            command.printPlan(path, present == null ? "restored" : "replaced");
+        }
+        try {
+            parts.add(Operation.restoreKept(chosen.entry(), present));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private boolean isWanted(KeptVersions.Version version) {
+        return (options.version() == null
+                        || version.entry().contentLsn().toString().equals(options.version()))
+                && (options.since() == null || !version.at().isBefore(now.minus(options.since())));
+    }
+
+    private void requireOneEvent() throws CommandFailure {
+        if (options.since() == null && times.getCount() > 1 && times.getMax() - times.getMin() > ONE_EVENT.toMillis()) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "These " + times.getCount() + " files were deleted or replaced between "
+                            + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
+                            + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
+                            + " ago, and some of that may have been right. Nothing was done: see 'restore --list', and say how far"
+                            + " to go back, for example with --since 30m");
+        }
+    }
+
+    private void requireUnregistered() throws CommandFailure {
+        for (String path : unrestored) {
+            if (RestoredPaths.isDirectory(path) || options.version() != null || outdated.contains(Paths.file(path))) {
+                continue;
+            }
+            try (ControlClient client = command.node.connect()) {
+                LsCommand.each(client, path, null, 1, page -> {
+                    if (page.get(0).path().value().equals(path)) {
+                        throw registered(
+                                page.get(0), "this node keeps no earlier version, so try another node or a backup");
+                    }
+                });
+            }
+        }
+    }
+
+    private static CommandFailure registered(FileEntry present, String wayOut) {
+        return new CommandFailure(
+                ExitCode.REFUSED,
+                present.path() + " is registered with version " + present.lsn() + ". Nothing was done: " + wayOut
+                        + ", or leave it out");
+    }
+
+    private void report() throws CommandFailure {
+        for (FilePath path : outdated) {
+            streams.err()
+                    .println(path
+                            + " is not restored, because this node has not finished its last change: try again later,"
+                            + " or on another node");
+            unrestored.remove(path.value());
+        }
+        if (replacedStay > 0) {
+            streams.err()
+                    .println(StoredBackups.count(replacedStay)
+                            + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
+                            + ": --replace takes that version");
+        }
+        for (String path : unrestored) {
+            if (options.version() != null) {
+                streams.err()
+                        .println("This node keeps no version " + options.version() + " of " + path
+                                + ": 'restore --list' shows the versions that it keeps");
+            } else if (paths.lacksSlash(path)) {
+                streams.err().println(path + " was a directory: write " + path + "/ to restore its files");
+            } else {
+                Commit.print(
+                        FindingProto.newBuilder()
+                                .setPath(ByteString.copyFromUtf8(path))
+                                .setOutcome("not kept")
+                                .build(),
+                        command);
+            }
+        }
+    }
+}

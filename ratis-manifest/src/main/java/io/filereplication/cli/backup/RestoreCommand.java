@@ -1,0 +1,204 @@
+package io.filereplication.cli.backup;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "restore",
+        description = {
+            "Registers deleted or replaced files again, each with its last earlier content. Up to 10,000 files are one change.",
+            "Every node keeps such files in its trash, by default for a day and up to a tenth of its disk.",
+            "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
+                    + "This includes registered files whose bytes the node has lost."
+        },
+        mixinStandardHelpOptions = true)
+public final class RestoreCommand extends ControlCommand {
+    @Parameters(
+            arity = "0..*",
+            paramLabel = "PATH",
+            description = "Paths in the cluster. A PATH that ends with '/' is a directory.")
+    private List<String> paths = new ArrayList<>();
+
+    @Option(
+            names = "--list",
+            arity = "0..1",
+            fallbackValue = "",
+            paramLabel = "PREFIX",
+            description =
+                    "Lists the versions that this node can restore and whose paths begin with PREFIX: size, time of the delete or "
+                            + "replacement, path. With --json, replaced versions are listed only with --replace.")
+    private @Nullable String list;
+
+    @Option(
+            names = "--replace",
+            description =
+                    "Replaces registered files: by the version before the present one, or with --from by that of the backup.")
+    private boolean replace;
+
+    @Option(
+            names = "--from-version",
+            paramLabel = "VERSION",
+            description = "Takes this version of the file, as --list shows it.")
+    private @Nullable String version;
+
+    @Option(
+            names = "--since",
+            paramLabel = "DURATION",
+            description = "Only files that were deleted or replaced in this time, such as 30m.")
+    private @Nullable Duration since;
+
+    @Option(
+            names = "--from",
+            paramLabel = "DIRECTORY",
+            description =
+                    "A backup, or the directory of all backups for the newest one. Without PATH, all its files are restored.")
+    private @Nullable Path from;
+
+    @Option(
+            names = "--to",
+            paramLabel = "PATH",
+            description = "With --from: restores the one named PATH under this name, or all files into this directory.")
+    private @Nullable String to;
+
+    @Option(
+            names = "--delete",
+            description =
+                    "With --from: deletes the files that the backup does not have, only below the named PATHs and its prefix.")
+    private boolean delete;
+
+    @Option(
+            names = "--force",
+            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster.")
+    private boolean force;
+
+    @Option(names = "--dry-run", description = "Only names the files that would be restored and deleted.")
+    private boolean dryRun;
+
+    @Mixin
+    private final Commit commit = new Commit();
+
+    public RestoreCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, IOException {
+        requireOneTask();
+        if (list != null) {
+            return list(list);
+        }
+        boolean unused = commit.hasCopies();
+        RestoredPaths chosen = new RestoredPaths(paths);
+        if (from == null) {
+            return new KeptRestore(
+                            this, chosen, new KeptRestore.Options(replace, version, since, dryRun), Instant.now())
+                    .run(commit);
+        }
+        BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
+        return new BackupRestore(this, choice, chosen, new BackupRestore.Options(to, replace, delete, force, dryRun))
+                .run(commit);
+    }
+
+    private void requireOneTask() throws CommandFailure {
+        String mistake = null;
+        if (list != null && (from != null || version != null || since != null || dryRun)) {
+            mistake =
+                    "--list is for the versions that a node keeps, and takes none of --from, --from-version, --since and --dry-run."
+                            + " 'backup DIRECTORY --list' lists backups";
+        } else if (from == null && (to != null || delete)) {
+            mistake = "--to and --delete are for a backup: add --from DIRECTORY";
+        } else if ("".equals(to)) {
+            // Probably an unset variable. With --delete, the top level would mean every other file of the cluster.
+            mistake = "--to is empty: give the new name, such as 'old-sales/', or leave it out";
+        } else if (from == null && paths.isEmpty() == (list == null)) {
+            mistake = "Name the files to restore, or give --list alone to see what can be restored";
+        } else if (from != null && (version != null || since != null)) {
+            mistake = "--from-version and --since are for the versions that a node keeps: leave them out, or --from";
+        } else if (force && !delete) {
+            mistake = "--force is for --delete: leave it out. --replace replaces registered files";
+        }
+        if (mistake != null) {
+            throw new CommandFailure(ExitCode.USAGE, mistake);
+        }
+    }
+
+    /** Prints a step of a dry run. {@code action} completes "would be". */
+    void printPlan(FilePath path, String action) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("path", path.value());
+        json.put("would_be", action);
+        streams.out().println(output.json ? Json.text(json) : path + " would be " + action);
+    }
+
+    private int list(String prefix) throws CommandFailure {
+        KeptVersions versions = new KeptVersions(this::print);
+        // Scripts pass the paths of --json to restore, which rejects a registered one without --replace.
+        boolean isListed = (replace || !output.json) && listVersions(prefix, versions);
+        if (!isListed) {
+            try (ControlClient client = node.connect()) {
+                client.run(
+                        RequestProto.newBuilder()
+                                .setDeleted(DeletedProto.newBuilder().setPrefix(prefix))
+                                .build(),
+                        versions);
+            }
+        }
+        versions.end();
+        streams.requireWritten();
+        return ExitCode.OK.number();
+    }
+
+    private boolean listVersions(String prefix, KeptVersions versions) throws CommandFailure {
+        RequestProto request = RequestProto.newBuilder()
+                .setVersions(VersionsProto.newBuilder().setPrefix(prefix))
+                .build();
+        try (ControlClient client = node.connect()) {
+            return client.runIfKnown(request, versions) != null;
+        }
+    }
+
+    private void print(List<KeptVersions.Version> ofPath) {
+        for (KeptVersions.Version each : ofPath) {
+            FileEntry entry = each.entry();
+            boolean isReplaced = each.present() != null;
+            if (output.json) {
+                Map<String, Object> json = Backup.json(entry);
+                json.put("deleted_at", each.at().toString());
+                json.put("registered", isReplaced);
+                streams.out().println(Json.text(json));
+            } else {
+                String which = isReplaced || ofPath.size() > 1
+                        ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
+                        : "";
+                streams.out()
+                        .println(String.format(
+                                "%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
+            }
+        }
+    }
+}

@@ -1,0 +1,226 @@
+package io.filereplication.cli.backup;
+
+import io.filereplication.FileEntry;
+import io.filereplication.cli.console.OutputOption;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.log.Reasons;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.backup.BackupCheck;
+import io.filereplication.node.backup.Backups;
+import io.filereplication.node.backup.Pruning;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import java.io.IOException;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/** Lists, checks and prunes the backups in a directory, without a node. Only pruning writes there. Each method returns the exit code. */
+final class StoredBackups {
+    private static final int MIN_AGE_IN_DAYS = 2;
+    private static final int CLUSTER_CHARS = 8;
+
+    private final Path directory;
+    private final Streams streams;
+    private final OutputOption output;
+    private boolean hasFault;
+    private long hashedBytes;
+
+    StoredBackups(Path directory, Streams streams, OutputOption output) {
+        this.directory = directory;
+        this.streams = streams;
+        this.output = output;
+    }
+
+    /** For example "3 files of 1.5 MiB below 'sales/', 2h 5m old". */
+    static String describe(Backup backup, Instant now) {
+        return count(backup.files()) + " of " + Amounts.size(backup.bytes())
+                + (backup.prefix().isEmpty() ? "" : " below '" + Paths.printable(backup.prefix()) + "'")
+                + (backup.excluded() > 0 ? ", without " + backup.excluded() + " that the node left out" : "")
+                + ", " + age(backup, now);
+    }
+
+    static String count(long files) {
+        return files + (files == 1 ? " file" : " files");
+    }
+
+    private static String age(Backup backup, Instant now) {
+        Instant time = backup.time();
+        if (time == null) {
+            return "of unknown age";
+        }
+        if (backup.isFromFuture(now)) {
+            return "from the future";
+        }
+        Duration age = Duration.between(time, now);
+        return (age.toDays() >= MIN_AGE_IN_DAYS ? age.toDays() + " days" : Amounts.millis(Math.max(0, age.toMillis())))
+                + " old";
+    }
+
+    static CommandFailure none(Path directory) {
+        return new CommandFailure(ExitCode.USAGE, "There is no backup in " + directory + ": name another directory");
+    }
+
+    private List<Backup> find() throws CommandFailure, IOException {
+        Backup single = Backups.single(directory);
+        if (single != null) {
+            return List.of(single);
+        }
+        for (Path unfinished : Backups.named(directory, Backups.State.UNFINISHED)) {
+            streams.err().println(unfinished + " is being written, or was interrupted: the next backup continues it");
+        }
+        return Backups.all(directory, (backup, failure) -> fault(failure));
+    }
+
+    private void fault(CommandFailure failure) {
+        hasFault = true;
+        streams.err().println(failure.getMessage());
+    }
+
+    int list() throws CommandFailure, IOException {
+        if (!Files.isDirectory(directory)) {
+            throw none(directory);
+        }
+        Instant now = Instant.now();
+        List<Backup> all = find();
+        if (all.isEmpty() && !hasFault) {
+            streams.err().println("There is no backup in " + directory);
+        }
+        boolean hasSeveralClusters =
+                all.stream().map(Backup::history).distinct().count() > 1;
+        for (Backup backup : all) {
+            String cluster = backup.history().isEmpty()
+                    ? "unknown"
+                    : Paths.printable(backup.history()
+                            .substring(
+                                    0, Math.min(CLUSTER_CHARS, backup.history().length())));
+            print(
+                    json(backup),
+                    backup.directory().getFileName() + "  " + describe(backup, now)
+                            + (hasSeveralClusters ? ", cluster " + cluster : ""));
+        }
+        return end();
+    }
+
+    int check() throws CommandFailure, IOException {
+        List<Backup> all = find();
+        if (all.isEmpty() && !hasFault) {
+            throw none(directory);
+        }
+        try (Progress progress = output.progress(streams)) {
+            BackupCheck check =
+                    checker(progress, all.stream().mapToLong(Backup::bytes).sum());
+            for (Backup backup : all) {
+                check(backup, check);
+            }
+        }
+        return end();
+    }
+
+    private void check(Backup backup, BackupCheck check) throws IOException {
+        Map<String, Object> json = json(backup);
+        String result;
+        try {
+            long faults = check.check(backup, (entry, found) -> print(backup, entry, found));
+            hasFault |= faults > 0;
+            json.put("intact", faults == 0);
+            json.put("faulty_files", faults);
+            result = faults == 0
+                    ? " is intact: " + describe(backup, Instant.now())
+                    : " is damaged: " + faults + " of " + count(backup.files()) + " cannot be restored";
+        } catch (CommandFailure e) {
+            fault(e);
+            json.put("intact", false);
+            result = " is damaged: its list cannot be used";
+        }
+        print(json, backup.directory() + result);
+    }
+
+    private void print(Backup backup, FileEntry entry, BackupCheck.Found found) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("directory", backup.directory().toString());
+        json.put("path", entry.path().value());
+        json.put("outcome", found.toString());
+        print(json, entry.path() + " is " + found + " in " + backup.directory());
+    }
+
+    private BackupCheck checker(Progress progress, long totalBytes) {
+        return new BackupCheck(bytes -> {
+            hashedBytes += bytes;
+            progress.show("checking", hashedBytes, totalBytes, true);
+        });
+    }
+
+    /** See {@link Pruning} for the arguments. */
+    int prune(int keep, @Nullable String prefix, @Nullable Path written, boolean isDryRun)
+            throws CommandFailure, IOException {
+        if (Backups.single(directory) != null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, directory + " is a backup itself: name the directory of all backups");
+        }
+        if (Backups.named(directory, Backups.State.COMPLETE).isEmpty()) {
+            throw none(directory);
+        }
+        Pruning.Report report = new Pruning.Report() {
+            @Override
+            public void deleted(Backup backup) {
+                Map<String, Object> json = json(backup);
+                json.put("pruned", !isDryRun);
+                print(json, backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
+            }
+
+            @Override
+            public void notice(String sentence) {
+                streams.err().println(sentence);
+            }
+        };
+        try (Progress progress = output.progress(streams)) {
+            hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report)
+                    .run(Instant.now(), written, isDryRun);
+        } catch (FileSystemException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The backups in " + directory + " cannot be pruned: " + Reasons.of(e)
+                            + ". Make the directory writable for this user, and run the command again",
+                    e);
+        }
+        return end();
+    }
+
+    private static Map<String, Object> json(Backup backup) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("directory", backup.directory().toString());
+        json.put("time", Objects.toString(backup.time(), null));
+        json.put("files", backup.files());
+        json.put("bytes", backup.bytes());
+        json.put("prefix", backup.prefix());
+        if (backup.logIndex() >= 0) {
+            json.put("log_index", backup.logIndex());
+        }
+        if (backup.excluded() >= 0) {
+            json.put("excluded", backup.excluded());
+        }
+        json.put("history", backup.history());
+        return json;
+    }
+
+    private void print(Map<String, Object> json, String sentence) {
+        streams.out().println(output.json ? Json.text(json) : sentence);
+    }
+
+    private int end() throws CommandFailure {
+        streams.requireWritten();
+        return (hasFault ? ExitCode.NOT_WELL : ExitCode.OK).number();
+    }
+}

@@ -1,0 +1,49 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.Attributes;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import picocli.CommandLine.Option;
+
+/** The option for the attributes of new files. */
+public final class AttributesOption {
+    @Option(
+            names = {"-a", "--attribute"},
+            paramLabel = "KEY=VALUE",
+            description = "An attribute of the files, for applications; can be repeated.")
+    private List<String> given = new ArrayList<>();
+
+    /** Returns the attributes by name. Rejects a name with two values. */
+    public Map<String, String> all() throws CommandFailure {
+        Map<String, String> attributes = new LinkedHashMap<>();
+        for (String each : given) {
+            int sign = each.indexOf('=');
+            if (sign <= 0) {
+                throw new CommandFailure(ExitCode.USAGE, "--attribute is '" + each + "': write KEY=VALUE");
+            }
+            String name = each.substring(0, sign);
+            String value = each.substring(sign + 1);
+            String other = attributes.putIfAbsent(name, value);
+            if (other != null && !other.equals(value)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "--attribute gives '" + name + "' two values, '" + other + "' and '" + value
+                                + "': give each name once");
+            }
+        }
+        return attributes;
+    }
+
+    /** Like {@link #all}, but also checks the limits of attributes. */
+    public Attributes checked() throws CommandFailure {
+        try {
+            return Attributes.of(all());
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        }
+    }
+}

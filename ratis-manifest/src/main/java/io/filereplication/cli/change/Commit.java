@@ -1,0 +1,306 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.FileEntry;
+import io.filereplication.StorageException;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.client.SourceFile;
+import io.filereplication.manifest.Change;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.node.control.proto.ControlProtocol.PutProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** Makes one change for a command: collects puts, restores and deletes, offers or uploads the files, and prints the result. */
+public final class Commit {
+    @Option(
+            names = "--copies",
+            paramLabel = "N",
+            description = "How many voters must hold the files before they are registered; default: a majority.")
+    private @Nullable Integer copies;
+
+    @Mixin
+    public final Consent consent = new Consent();
+
+    private final ChangeProto.Builder change = ChangeProto.newBuilder();
+    private final List<Operation> operations = new ArrayList<>();
+    private boolean isLossChecked;
+
+    /** Adds a step to the change that {@link #run} makes. */
+    public void add(Operation operation) throws CommandFailure {
+        if (operations.size() >= Change.MAX_OPERATIONS) {
+            throw tooLarge("more than " + Change.MAX_OPERATIONS + " files");
+        }
+        change.mergeFrom(operation.request());
+        operations.add(operation);
+    }
+
+    private static CommandFailure tooLarge(String what) {
+        return new CommandFailure(
+                ExitCode.USAGE,
+                "One change cannot have " + what + ". Nothing was done: divide it, or use 'sync' or 'put -r'");
+    }
+
+    /** Adds a condition. {@code version} is the field {@code lsn} of {@code stat --json}, or empty if the path must be unregistered. */
+    void expect(String path, String version) throws CommandFailure {
+        change.addExpected(ExpectProto.newBuilder().setPath(Paths.bytes(path)).setVersion(version));
+    }
+
+    /** Returns true if the user has asked for a number of copies. Rejects an impossible number. */
+    public boolean hasCopies() throws CommandFailure {
+        if (copies != null && copies < 1) {
+            throw new CommandFailure(ExitCode.USAGE, "--copies is " + copies + ": give at least 1");
+        }
+        return copies != null;
+    }
+
+    /** Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change begins empty. */
+    public int run(ControlCommand command) throws CommandFailure, IOException {
+        RequestProto request = takeRequest();
+        Queue<List<Operation>> only = new ArrayDeque<>(List.of(operations));
+        checkLoss(only::poll, command);
+        return run(request, command, entry -> print(entry, command), finding -> print(finding, command));
+    }
+
+    /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
+    public static int preview(Parts parts, ControlCommand command) throws CommandFailure, IOException {
+        boolean unused = Consent.warnOfLoss(parts.changes(), command);
+        return ExitCode.OK.number();
+    }
+
+    /** Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it precedes all changes. */
+    void checkLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command) throws CommandFailure, IOException {
+        if (!isLossChecked) {
+            isLossChecked = true;
+            boolean unused = hasCopies();
+            if (Consent.warnOfLoss(changes, command)) {
+                consent.ask("Go on?", command.streams);
+            }
+        }
+    }
+
+    private int run(
+            RequestProto request, ControlCommand command, Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> found)
+            throws CommandFailure, IOException {
+        Streams streams = command.streams;
+        List<FileEntry> registered = new ArrayList<>();
+        List<FindingProto> findings = new ArrayList<>();
+        DoneProto done;
+        try (ControlClient client = command.node.connect();
+                Progress progress = command.output.progress(streams)) {
+            client.begin(request);
+            for (Operation operation : operations) {
+                if (!operation.source().isEmpty()) {
+                    send(operation, client, streams, progress);
+                }
+            }
+            done = client.finish(reply -> {
+                switch (reply.getReplyCase()) {
+                    case ENTRIES ->
+                        reply.getEntries()
+                                .getEntriesList()
+                                .forEach(entry -> registered.add(ManifestCodec.entry(entry)));
+                    case FINDING -> findings.add(reply.getFinding());
+                    default -> progress.show(reply, streams);
+                }
+            });
+        } finally {
+            operations.clear();
+        }
+        for (FileEntry entry : registered) {
+            entries.accept(entry);
+        }
+        for (FindingProto finding : findings) {
+            found.accept(finding);
+        }
+        return done.getCode();
+    }
+
+    /** Chooses a command that older nodes reject if they would ignore a part of the change. */
+    private RequestProto takeRequest() throws CommandFailure {
+        if (hasCopies()) {
+            change.setCopies(Objects.requireNonNull(copies));
+        }
+        RequestProto.Builder builder = RequestProto.newBuilder();
+        if (change.getCopiedCount() > 0) {
+            builder.setCopy(change);
+        } else if (change.getPutsList().stream().anyMatch(PutProto::hasEntry)) {
+            builder.setRestoreBackup(change);
+        } else {
+            builder.setChange(change);
+        }
+        change.clear();
+        RequestProto request = builder.build();
+        if (request.getSerializedSize() > MessageChannel.MAX_MESSAGE_BYTES) {
+            throw tooLarge("more than " + Amounts.size(MessageChannel.MAX_MESSAGE_BYTES) + " of paths and attributes");
+        }
+        return request;
+    }
+
+    private static void send(Operation operation, ControlClient client, Streams streams, Progress progress)
+            throws CommandFailure, IOException {
+        String source = operation.source();
+        boolean isInput = source.equals(Operation.STANDARD_INPUT);
+        OfferProto offer = isInput ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
+        if (operation.kind() == Operation.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
+            // A pipe would block the command, and a link may lead out of the tree.
+            throw changed(source, "it is gone, or no longer a regular file");
+        }
+        if (client.offer(offer, reply -> progress.show(reply, streams))) {
+            return;
+        }
+        if (isInput) {
+            upload(streams.in(), null, client, progress);
+            return;
+        }
+        try (InputStream bytes = Files.newInputStream(Path.of(source))) {
+            upload(bytes, Path.of(source), client, progress);
+        } catch (NoSuchFileException e) {
+            throw changed(source, "it is gone");
+        }
+    }
+
+    /** The failure for a source that another program has changed since this command found it. */
+    public static CommandFailure changed(String source, String how) {
+        return new CommandFailure(
+                ExitCode.FAILED,
+                Paths.printable(source) + " has changed meanwhile: " + how
+                        + ". Nothing was registered: try again when no other program writes there");
+    }
+
+    /** Makes the changes of {@code parts}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */
+    public int runAll(Parts parts, ControlCommand command) throws CommandFailure, IOException {
+        return runAll(parts, command, entry -> print(entry, command), finding -> print(finding, command));
+    }
+
+    /** Like {@link #runAll(Parts, ControlCommand)}, but passes the results on. */
+    public int runAll(
+            Parts parts, ControlCommand command, Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> findings)
+            throws CommandFailure, IOException {
+        checkLoss(parts.changes(), command);
+        if (!parts.isOneChange()) {
+            command.streams
+                    .err()
+                    .println(parts.size() + " files do not fit into one change, so this command makes several");
+        }
+        int code = ExitCode.OK.number();
+        long done = 0;
+        Spool.Cursor<List<Operation>> changes = parts.changes();
+        for (List<Operation> one = changes.next(); one != null; one = changes.next()) {
+            for (Operation operation : one) {
+                add(operation);
+            }
+            try {
+                int next = run(takeRequest(), command, entries, findings);
+                code = next == ExitCode.OK.number() ? code : next;
+            } catch (CommandFailure e) {
+                throw done == 0 ? e : unfinished(e, done, parts.size());
+            }
+            done += one.size();
+        }
+        return code;
+    }
+
+    private static CommandFailure unfinished(CommandFailure failure, long done, long files) {
+        return new CommandFailure(
+                failure.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED,
+                done + " of " + files + " files are done, then this happened: " + failure.getMessage()
+                        + ". Run the command again for the rest",
+                failure);
+    }
+
+    /** @param source the file that {@code bytes} reads; null for the standard input */
+    private static void upload(InputStream bytes, @Nullable Path source, ControlClient client, Progress progress)
+            throws CommandFailure, IOException {
+        SourceFile before = source == null ? null : SourceFile.stat(source);
+        long sent = 0;
+        byte[] buffer = new byte[MessageChannel.DATA_BYTES];
+        for (int read = bytes.readNBytes(buffer, 0, buffer.length);
+                read > 0;
+                read = bytes.readNBytes(buffer, 0, buffer.length)) {
+            client.upload(ByteString.copyFrom(buffer, 0, read), false);
+            sent += read;
+            progress.show("putting", sent, before == null ? 0 : before.sizeBytes(), true);
+        }
+        if (before != null) {
+            try {
+                before.requireUnchanged(sent);
+            } catch (StorageException e) {
+                // Without the last part of the file, the node drops the change.
+                throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+            }
+        }
+        client.upload(ByteString.EMPTY, true);
+    }
+
+    public static void print(FileEntry entry, ControlCommand command) {
+        if (command.output.quiet && !command.output.json) {
+            return;
+        }
+        command.streams
+                .out()
+                .println(
+                        command.output.json
+                                ? command.result(Backup.json(entry))
+                                : entry.path() + " is registered: " + Amounts.size(entry.sizeBytes()) + ", sha256 "
+                                        + entry.sha256().hex());
+    }
+
+    public static void print(FindingProto finding, ControlCommand command) {
+        String path = Paths.printable(finding.getPath());
+        boolean isDamaged = finding.getOutcome().equals("damaged");
+        boolean isRestore = isDamaged || finding.getOutcome().equals("not kept");
+        boolean removed = finding.getOutcome().equals("removed");
+        if (command.output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("path", finding.getPath().toStringUtf8());
+            json.put(isRestore ? "restored" : "removed", removed);
+            command.streams.out().println(command.result(json));
+        } else if (removed) {
+            if (!command.output.quiet) {
+                command.streams.out().println(path + " is removed");
+            }
+        } else {
+            command.streams
+                    .err()
+                    .println(
+                            isDamaged
+                                    ? path + " is damaged in the backup, so it is not restored"
+                                    : isRestore
+                                            ? "This node keeps no deleted file " + path
+                                                    + ": 'restore --list' shows the files that it keeps. Another node may have the file"
+                                            : "No file is registered as " + path
+                                                    + ": 'ls' lists the registered files, and 'rm -r' deletes a directory");
+        }
+    }
+}

@@ -1,0 +1,350 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.InvalidFilePathException;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.RegisteredFiles.Name;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.client.S3Files;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import java.io.DataInput;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code cp} and {@code mv}. Both plan and check all files before the first change. */
+public abstract class CopyCommand extends ControlCommand {
+    private static final String TARGETS =
+            "A file goes into TARGET if that ends with '/' or is a directory, or if there are several sources."
+                    + " With -r, a/x of the directory a becomes TARGET/x. '.' is the top directory.";
+
+    /**
+     * Begins the name of a parked marker. A move of several changes first renames {@code a/_SUCCESS} to {@code a/.fr-moving._SUCCESS}, and
+     * moves that to {@code b/_SUCCESS} last. So neither directory claims to be complete meanwhile, and an interrupted move loses no marker.
+     */
+    private static final String PARKED = ".fr-moving.";
+
+    private final String command;
+    private final boolean isMove;
+    private final Map<FilePath, Name> sources = new LinkedHashMap<>();
+
+    @Parameters(
+            arity = "2..*",
+            paramLabel = "SOURCE... TARGET",
+            hideParamSyntax = true,
+            description = "Paths in the cluster.")
+    private List<String> paths = new ArrayList<>();
+
+    @Option(
+            names = {"-r", "--recursive"},
+            description = "Also takes directories, with all files below them.")
+    private boolean recursive;
+
+    @Option(
+            names = {"-f", "--force"},
+            description = "Replaces other files that are registered at the new paths.")
+    private boolean force;
+
+    @Mixin
+    private final Commit commit = new Commit();
+
+    private CopyCommand(Streams streams, String command, boolean isMove) {
+        super(streams);
+        this.command = command;
+        this.isMove = isMove;
+    }
+
+    @Command(
+            name = "cp",
+            description = {
+                "Copies files within the cluster, with their attributes. Up to 10,000 files are one change.",
+                TARGETS
+            },
+            mixinStandardHelpOptions = true)
+    public static final class Cp extends CopyCommand {
+        public Cp(Streams streams) {
+            super(streams, "cp", false);
+        }
+    }
+
+    @Command(
+            name = "mv",
+            description = {
+                "Moves files within the cluster. Up to 5,000 files are one change. Beyond that, each file is always at its old or its new path.",
+                TARGETS
+            },
+            mixinStandardHelpOptions = true)
+    public static final class Mv extends CopyCommand {
+        public Mv(Streams streams) {
+            super(streams, "mv", true);
+        }
+    }
+
+    /** A file and its new path. */
+    private record Step(FileEntry from, FilePath to) {
+        static final Spool.Codec<Step> CODEC = new Spool.Codec<>() {
+            @Override
+            public void write(Step step, DataOutput out) throws IOException {
+                Spool.writeBytes(ManifestCodec.message(step.from).toByteArray(), out);
+                Spool.writeBytes(step.to.toUtf8(), out);
+            }
+
+            @Override
+            public Step read(DataInput in) throws IOException {
+                return new Step(
+                        ManifestCodec.entry(EntryProto.parseFrom(Spool.readBytes(in))),
+                        FilePath.ofUtf8(Spool.readBytes(in)));
+            }
+
+            @Override
+            public long heapBytes(Step step) {
+                return 500L
+                        + step.to.utf8Length()
+                        + 4L * ManifestCodec.message(step.from).getSerializedSize();
+            }
+        };
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, IOException {
+        for (String source : paths.subList(0, paths.size() - 1)) {
+            addSource(source);
+        }
+        for (FilePath source : sources.keySet()) {
+            Name above = sourceAbove(source.parent());
+            if (above != null) {
+                throw new CommandFailure(ExitCode.USAGE, source + " is a part of " + above + ": name only one of them");
+            }
+        }
+        Name target = target(paths.get(paths.size() - 1));
+        try (Parts parts = Parts.inSafeOrder();
+                Parts parking = Parts.inGivenOrder()) {
+            plan(target, parts, parking);
+            if (parts.size() == 0 && !output.quiet) {
+                streams.err().println("There is nothing to " + (isMove ? "move" : "copy"));
+            }
+            if (parts.isOneChange() || parking.size() == 0) {
+                return commit.runAll(parts, this);
+            }
+            commit.checkLoss(parts.changes(), this);
+            commit.runAll(parking, this, entry -> {}, finding -> {});
+        }
+        return moveAfterParking(target);
+    }
+
+    /** Plans again, because the markers have new paths and versions. */
+    private int moveAfterParking(@Nullable Name target) throws CommandFailure, IOException {
+        try (Parts parts = Parts.inSafeOrder();
+                Parts unused = Parts.inGivenOrder()) {
+            plan(target, parts, unused);
+            return commit.runAll(parts, this);
+        } catch (CommandFailure e) {
+            throw new CommandFailure(
+                    e.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED,
+                    e.getMessage() + ". Markers such as _SUCCESS are named " + PARKED
+                            + "_SUCCESS until the same command" + " is run again",
+                    e);
+        }
+    }
+
+    /** @param parking gets the moves that park the markers of the source directories */
+    private void plan(@Nullable Name target, Parts parts, Parts parking) throws CommandFailure, IOException {
+        try (ControlClient client = node.connect();
+                Spool<Step> steps = Spool.sorted(Step.CODEC, Comparator.comparing(Step::to))) {
+            RegisteredFiles files = new RegisteredFiles(client, streams);
+            files.awaitCurrent();
+            boolean hasFiles = target == null || files.hasFilesBelow(target.path());
+            boolean isInto = target == null || target.isDirectory() || hasFiles || paths.size() > 2;
+            for (Name source : sources.values()) {
+                plan(source, target, isInto, files, steps, parking);
+            }
+            check(steps, hasFiles, target, files, parts);
+            if (recursive) {
+                planFolders(target == null ? "" : target.prefix(), files, parts);
+            }
+        }
+    }
+
+    /** Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created. */
+    private void planFolders(String directory, RegisteredFiles files, Parts parts) throws CommandFailure, IOException {
+        Set<String> planned = new HashSet<>();
+        for (Name source : sources.values()) {
+            for (FileEntry marker :
+                    source.prefix().equals(directory) ? List.<FileEntry>of() : files.folders(source.prefix())) {
+                String folder = directory
+                        + S3Files.folder(marker.path())
+                                .substring(source.prefix().length());
+                FilePath to = folder.isEmpty() || folder.startsWith(".") ? null : Paths.file(S3Files.marker(folder));
+                if (to != null) {
+                    requireOutside(S3Files.folder(marker.path()), Paths.file(folder.substring(0, folder.length() - 1)));
+                }
+                if (to != null && planned.add(folder) && files.file(to) == null) {
+                    parts.add(
+                            isMove
+                                    ? Operation.move(marker, to)
+                                    : Operation.copy(
+                                            marker, to, marker.attributes().asMap()));
+                } else if (isMove) {
+                    parts.add(Operation.delete(marker.path()));
+                }
+            }
+        }
+    }
+
+    private void addSource(String typed) throws CommandFailure {
+        if (RegisteredFiles.isTop(typed)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "'" + typed + "' would mean every file, and no target is outside of that: name a path");
+        }
+        Name source = Name.of(typed);
+        if (source.isDirectory() && !recursive) {
+            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(source, command));
+        }
+        sources.put(source.path(), source);
+    }
+
+    /** Returns null for the top directory. */
+    private static @Nullable Name target(String typed) throws CommandFailure {
+        if (RegisteredFiles.isTop(typed) && !typed.startsWith(".")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The target is '" + typed
+                            + "', perhaps because a variable is empty: name a path, or '.' for the top directory");
+        }
+        return RegisteredFiles.isTop(typed) ? null : Name.of(typed);
+    }
+
+    /** Returns the source that is {@code path} or contains it, or null. */
+    private @Nullable Name sourceAbove(@Nullable FilePath path) {
+        for (FilePath each = path; each != null; each = each.parent()) {
+            if (sources.containsKey(each)) {
+                return sources.get(each);
+            }
+        }
+        return null;
+    }
+
+    private void plan(
+            Name source, @Nullable Name target, boolean isInto, RegisteredFiles files, Spool<Step> steps, Parts parking)
+            throws CommandFailure, IOException {
+        String directory = target == null ? "" : target.prefix();
+        FileEntry file = files.file(source.path());
+        if (file != null && source.isDirectory()) {
+            throw new CommandFailure(ExitCode.USAGE, source.path() + " is a file: leave out the '/'");
+        }
+        if (file != null) {
+            add(file, isInto || target == null ? Paths.file(directory + source.lastSegment()) : target.path(), steps);
+            return;
+        }
+        if (!source.isDirectory()
+                && !files.hasFilesBelow(source.path())
+                && files.folders(source.prefix()).isEmpty()) {
+            throw RegisteredFiles.notFound(source);
+        }
+        if (!recursive) {
+            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(source, command));
+        }
+        int length = source.prefix().length();
+        files.below(source.prefix(), entry -> {
+            String path = entry.path().value();
+            int slash = path.lastIndexOf('/') + 1;
+            String name = path.substring(slash);
+            if (isMove && name.startsWith(PARKED) && Parts.isMarker(name.substring(PARKED.length()))) {
+                name = name.substring(PARKED.length());
+            } else if (isMove && Parts.isMarker(name)) {
+                park(entry, path.substring(0, slash) + PARKED + name, parking);
+            }
+            add(entry, Paths.file(directory + path.substring(length, slash) + name), steps);
+        });
+    }
+
+    private static void park(FileEntry marker, String parked, Parts parking) throws IOException {
+        try {
+            FilePath path = FilePath.of(parked);
+            parking.add(Operation.move(marker, path).expecting(path, null));
+        } catch (InvalidFilePathException e) {
+            // The longer name does not fit into a path, so this marker leaves last.
+        }
+    }
+
+    private void add(FileEntry from, FilePath to, Spool<Step> steps) throws CommandFailure, IOException {
+        if (!from.path().equals(to)) {
+            requireOutside(from.path().value(), to);
+            steps.add(new Step(from, to));
+        }
+    }
+
+    /** No new path may be in a source. Otherwise the order of the changes would matter, and a second run would take the files again. */
+    private void requireOutside(String from, FilePath to) throws CommandFailure {
+        Name above = sourceAbove(to);
+        if (above != null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    from + " would become " + to + ", which is in the source " + above
+                            + " itself. Nothing was done: go by way of another directory");
+        }
+    }
+
+    /** @param hasFiles false if the manifest has no file below the target, which saves a request for each step */
+    private void check(Spool<Step> steps, boolean hasFiles, @Nullable Name target, RegisteredFiles files, Parts parts)
+            throws CommandFailure, IOException {
+        FileEntry atTarget = target == null ? null : files.file(target.path());
+        Spool.Cursor<Step> sorted = steps.read();
+        Step last = null;
+        for (Step step = sorted.next(); step != null; step = sorted.next()) {
+            if (last != null && last.to().equals(step.to())) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        last.from().path() + " and " + step.from().path() + " would both become " + step.to()
+                                + ". Nothing was done: give them different targets");
+            }
+            if (atTarget != null && !atTarget.path().equals(step.to())) {
+                throw new CommandFailure(
+                        ExitCode.REFUSED,
+                        atTarget.path()
+                                + " is a file, not a directory. Nothing was done: delete it, or name another target");
+            }
+            add(step, hasFiles ? files.file(step.to()) : atTarget, parts);
+            last = step;
+        }
+    }
+
+    /** An equal file at the new path is no obstacle, so an interrupted command can be run again. */
+    private void add(Step step, @Nullable FileEntry present, Parts parts) throws CommandFailure, IOException {
+        FileEntry from = step.from();
+        boolean isEqual = present != null
+                && present.hasContent(from.sha256(), from.sizeBytes())
+                && S3Files.hasAttributes(present, from.attributes());
+        if (present != null && !isEqual && !force) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "Another file is registered as " + step.to()
+                            + ". Nothing was done: replace it with --force, or name another target");
+        }
+        if (isMove) {
+            parts.add(Operation.move(from, step.to()).expecting(step.to(), present));
+        } else if (!isEqual) {
+            parts.add(Operation.copy(from, step.to(), from.attributes().asMap()).expecting(step.to(), present));
+        }
+    }
+}

@@ -1,0 +1,131 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/**
+ * Reads a list of names, one at a time. The names are lines, or end with NUL as {@code find -print0} writes them.
+ *
+ * <p>The beginning of the list decides which separator applies. So a line break in a NUL-separated list is a part of a name, and never
+ * makes two names of one.
+ */
+public final class NameList {
+    /** Linux's limit for the path of a file, twice: {@code change} lists a source and a path together. */
+    static final int MAX_NAME_BYTES = 8_192;
+    /** Counts empty lines too, so that every endless list ends. */
+    public static final long MAX_NAMES = 50_000_000;
+
+    private static final int BUFFER_BYTES = 64 << 10;
+
+    private final Names names;
+    private final InvalidNames invalid;
+    private final byte[] name = new byte[MAX_NAME_BYTES];
+    private int length;
+    private long number = 1;
+    private boolean hasLines = true;
+
+    private NameList(Names names, InvalidNames invalid) {
+        this.names = names;
+        this.invalid = invalid;
+    }
+
+    /** Receives the names of a list in their order. Empty names are skipped. */
+    @FunctionalInterface
+    public interface Names {
+        void accept(String name) throws CommandFailure, IOException;
+    }
+
+    /** Receives the names that are not valid UTF-8, with U+FFFD in place of the invalid bytes. */
+    @FunctionalInterface
+    public interface InvalidNames {
+        void accept(String name) throws CommandFailure;
+    }
+
+    /** Reads the file {@code list}, or the standard input if {@code list} is '-'. Fails at a name that is not valid UTF-8. */
+    static void each(String list, Streams streams, Names names) throws CommandFailure, IOException {
+        each(list, streams, names, name -> {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The list has the name '" + Paths.printable(name) + "', which is not valid UTF-8: leave it out");
+        });
+    }
+
+    public static void each(String list, Streams streams, Names names, InvalidNames invalid)
+            throws CommandFailure, IOException {
+        if (list.equals(Operation.STANDARD_INPUT)) {
+            new NameList(names, invalid).read(streams.in());
+            return;
+        }
+        Operation.requireFile(Path.of(list));
+        try (InputStream bytes = Files.newInputStream(Path.of(list))) {
+            new NameList(names, invalid).read(bytes);
+        }
+    }
+
+    private void read(InputStream bytes) throws CommandFailure, IOException {
+        byte[] buffer = new byte[BUFFER_BYTES];
+        int filled = bytes.readNBytes(buffer, 0, buffer.length);
+        for (int i = 0; i < filled; i++) {
+            hasLines &= buffer[i] != 0;
+        }
+        for (; filled > 0; filled = bytes.readNBytes(buffer, 0, buffer.length)) {
+            for (int i = 0; i < filled; i++) {
+                take(buffer[i]);
+            }
+        }
+        if (length > 0) {
+            endName();
+        }
+    }
+
+    private void take(byte next) throws CommandFailure, IOException {
+        if (hasLines ? next == '\n' || next == '\r' : next == 0) {
+            endName();
+        } else if (next == 0) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "The list begins with lines, but later has a NUL character: use one separator");
+        } else if (length == MAX_NAME_BYTES) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The list has a name of more than " + MAX_NAME_BYTES + " bytes, which begins with '"
+                            + Paths.printable(new String(name, 0, 40, StandardCharsets.UTF_8))
+                            + "': separate the names by line breaks or by NUL");
+        } else {
+            name[length++] = next;
+        }
+    }
+
+    private void endName() throws CommandFailure, IOException {
+        if (number > MAX_NAMES) {
+            throw new CommandFailure(ExitCode.USAGE, "The list has more than " + MAX_NAMES + " names: divide it");
+        }
+        String text = new String(name, 0, length, StandardCharsets.UTF_8);
+        // Editors of Windows begin a file with a byte order mark.
+        text = number == 1 && text.startsWith("\uFEFF") ? text.substring(1) : text;
+        if (text.indexOf('\uFFFD') >= 0 && !isUtf8()) {
+            invalid.accept(text);
+        } else if (!text.isEmpty()) {
+            names.accept(text);
+        }
+        length = 0;
+        number++;
+    }
+
+    private boolean isUtf8() {
+        try {
+            StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(name, 0, length));
+            return true;
+        } catch (CharacterCodingException e) {
+            return false;
+        }
+    }
+}

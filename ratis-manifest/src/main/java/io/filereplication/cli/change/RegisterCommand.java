@@ -1,0 +1,79 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "register",
+        description = {
+            "Registers files that already lie below the node's directory of files, without a copy. Each file is registered by itself.",
+            "Registered paths are left alone, so an interrupted command can be run again. Never change the bytes of these files afterwards. "
+                    + "Ends with exit code 3 if a file could not be registered."
+        },
+        mixinStandardHelpOptions = true)
+public final class RegisterCommand extends ControlCommand {
+    @Parameters(
+            paramLabel = "PREFIX",
+            description =
+                    "Only files whose paths begin with PREFIX, such as 'sales/'; '' for all. Paths begin below the node's files.")
+    private String prefix = "";
+
+    @Mixin
+    private final AttributesOption attributes = new AttributesOption();
+
+    public RegisterCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        if (prefix.startsWith("/")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "No path begins with '/': give the part of " + prefix + " below the node's directory of files");
+        }
+        RegisterProto register = RegisterProto.newBuilder()
+                .setPrefix(prefix)
+                .putAllAttributes(attributes.all())
+                .build();
+        int code = run(RequestProto.newBuilder().setRegister(register).build(), this::print, this::sentence);
+        streams.requireWritten();
+        return code;
+    }
+
+    private void print(FindingProto finding) {
+        if (output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("path", finding.getPath().toStringUtf8());
+            json.put("reason", finding.getOutcome());
+            streams.out().println(Json.text(json));
+        } else {
+            streams.out()
+                    .println(Paths.printable(finding.getPath()) + " is not registered: "
+                            + Paths.printable(finding.getOutcome()));
+        }
+    }
+
+    private String sentence(Map<String, Long> totals) {
+        long registered = totals.getOrDefault("registered", 0L);
+        long failed = totals.getOrDefault("failed", 0L);
+        return registered + (registered == 1 ? " file is" : " files are") + " newly registered"
+                + (failed > 0 ? ", " + failed + " could not be registered" : "")
+                + (registered + failed == 0
+                        ? ": there is no unregistered file whose path begins with '" + prefix
+                                + "'. Paths begin below the node's directory of files"
+                        : "");
+    }
+}

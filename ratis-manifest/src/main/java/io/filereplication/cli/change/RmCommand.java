@@ -1,0 +1,213 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.RegisteredFiles.Name;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import java.io.DataInput;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "rm",
+        description = {
+            "Deletes files from the cluster in one change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
+            "If they do not all fit there, the command says so, and asks first on a terminal.",
+            "A directory or a list of more than 10,000 files needs several changes."
+        },
+        mixinStandardHelpOptions = true)
+public final class RmCommand extends ControlCommand {
+    private static final Spool.Codec<Name> NAMES = new Spool.Codec<>() {
+        @Override
+        public void write(Name name, DataOutput out) throws IOException {
+            Spool.writeBytes(name.path().toUtf8(), out);
+            out.writeBoolean(name.isDirectory());
+        }
+
+        @Override
+        public Name read(DataInput in) throws IOException {
+            return new Name(FilePath.ofUtf8(Spool.readBytes(in)), in.readBoolean());
+        }
+
+        @Override
+        public long heapBytes(Name name) {
+            return 80L + name.path().utf8Length();
+        }
+    };
+
+    @Parameters(arity = "0..*", paramLabel = "PATH", description = "Paths in the cluster.")
+    private List<String> paths = new ArrayList<>();
+
+    @Option(
+            names = {"-r", "--recursive"},
+            description = "Also deletes directories, with all files below them.")
+    private boolean recursive;
+
+    @Option(names = "--all", description = "With -r and without a path: deletes every file of the cluster.")
+    private boolean all;
+
+    @Option(
+            names = "--files-from",
+            paramLabel = "LIST",
+            description = "A file with more paths, separated by line breaks or by NUL; '-' is the standard input.")
+    private @Nullable String list;
+
+    @Option(
+            names = {"-f", "--force"},
+            description = "Does not fail if a path is not registered.")
+    private boolean force;
+
+    private final Commit commit = new Commit();
+
+    @Mixin
+    final Consent consent = commit.consent;
+
+    private int code = ExitCode.OK.number();
+
+    public RmCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, IOException {
+        boolean hasNames = !paths.isEmpty() || list != null;
+        if (all ? hasNames || !recursive : !hasNames) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    all
+                            ? "--all deletes every file: write 'rm -r --all' without paths, or leave it out"
+                            : "There is nothing to delete: give a PATH, or a list with --files-from");
+        }
+        // All names are checked before the first is deleted.
+        try (Spool<Name> names = Spool.inOrder(NAMES);
+                Parts parts = list == null ? Parts.inSafeOrder() : Parts.inGivenOrder()) {
+            for (String path : paths) {
+                names.add(name(path));
+            }
+            if (list != null) {
+                NameList.each(list, streams, path -> names.add(name(path)));
+            }
+            if (recursive) {
+                removeTrees(names.read(), parts);
+            } else {
+                removeFiles(names.read(), parts);
+            }
+        }
+        return code;
+    }
+
+    private Name name(String typed) throws CommandFailure {
+        if (RegisteredFiles.isTop(typed)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "'" + typed + "' would mean every file, perhaps because a variable is empty. Nothing was done:"
+                            + " name a path, or use 'rm -r --all'");
+        }
+        Name name = Name.of(typed);
+        if (name.isDirectory() && !recursive) {
+            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(name, "rm"));
+        }
+        return name;
+    }
+
+    private void removeFiles(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
+        for (Name name = names.next(); name != null; name = names.next()) {
+            parts.add(Operation.delete(name.path()));
+        }
+        if (list == null && !parts.isOneChange()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    parts.size() + " paths do not fit into one change. Nothing was done: give them with --files-from");
+        }
+        try (Spool<Name> absent = Spool.inOrder(NAMES)) {
+            commit.runAll(parts, this, entry -> {}, finding -> {
+                boolean isRemoved = finding.getOutcome().equals("removed");
+                if (isRemoved || output.json) {
+                    Commit.print(finding, this);
+                }
+                if (!isRemoved) {
+                    absent.add(new Name(FilePath.ofUtf8(finding.getPath().toByteArray()), false));
+                }
+            });
+            if (absent.size() > 0) {
+                explain(absent.read());
+            }
+        }
+    }
+
+    /** A directory is an error even with --force, because its files are still there. */
+    private void explain(Spool.Cursor<Name> absent) throws CommandFailure, IOException {
+        try (ControlClient client = node.connect()) {
+            RegisteredFiles files = new RegisteredFiles(client, streams);
+            for (Name name = absent.next(); name != null; name = absent.next()) {
+                if (files.hasFilesBelow(name.path())) {
+                    notRemoved(RegisteredFiles.needsRecursion(name, "rm"));
+                } else if (!force) {
+                    notRemoved("No file is registered as " + name + ": 'ls' lists the registered files");
+                }
+            }
+        } catch (CommandFailure e) {
+            // The exit code of this failure would say that nothing was changed.
+            notRemoved(
+                    "Some paths were not registered as files, and may be directories, which need -r. The others are removed");
+        }
+    }
+
+    private void notRemoved(@Nullable String why) {
+        streams.err().println(why);
+        code = ExitCode.NOT_FOUND.number();
+    }
+
+    private void removeTrees(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
+        try (ControlClient client = node.connect()) {
+            RegisteredFiles files = new RegisteredFiles(client, streams);
+            files.awaitCurrent();
+            if (all) {
+                files.below("", entry -> parts.add(Operation.delete(entry.path())));
+            }
+            for (Name name = names.next(); name != null; name = names.next()) {
+                if (files.file(name) != null) {
+                    parts.add(Operation.delete(name.path()));
+                    continue;
+                }
+                List<FileEntry> folders = files.folders(name.prefix());
+                for (FileEntry marker : folders) {
+                    parts.add(Operation.delete(marker.path()));
+                }
+                if (files.below(name.prefix(), entry -> parts.add(Operation.delete(entry.path()))) == 0
+                        && folders.isEmpty()) {
+                    foundNothing(name, files);
+                }
+            }
+        }
+        // A file that is absent by now was deleted by somebody else, or was named twice.
+        commit.runAll(parts, this, entry -> {}, finding -> {
+            if (finding.getOutcome().equals("removed")) {
+                Commit.print(finding, this);
+            }
+        });
+    }
+
+    private void foundNothing(Name name, RegisteredFiles files) throws CommandFailure {
+        if (name.isDirectory() && files.file(name.path()) != null) {
+            notRemoved(name.path() + " is a file: leave out the '/'");
+        } else if (name.isDirectory() && !force) {
+            streams.err().println(name + " has no files");
+        } else if (!force) {
+            notRemoved(RegisteredFiles.notFound(name).getMessage());
+        }
+    }
+}

@@ -1,0 +1,145 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.EmptiedTrash.Outcome;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.RegisteredFiles.Name;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.EmptiedTrashProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "trash",
+        description =
+                "Empties the trash of deleted and replaced files. 'restore --list' shows them, and 'status' their size.",
+        synopsisSubcommandLabel = "COMMAND",
+        mixinStandardHelpOptions = true)
+public final class TrashCommand {
+    @Command(
+            name = "empty",
+            description = {
+                "Deletes the files in the trash of every member for good. Registered files stay.",
+                "Ends with exit code 8 if a member did not respond, is too old, or still has files."
+            },
+            mixinStandardHelpOptions = true)
+    public static final class Empty extends ControlCommand {
+        @Parameters(
+                arity = "0..1",
+                paramLabel = "PATH",
+                description =
+                        "Only the earlier versions of this file, or of the files below this directory; default: all.")
+        private @Nullable String path;
+
+        @Mixin
+        private final Consent consent = new Consent();
+
+        public Empty(Streams streams) {
+            super(streams);
+        }
+
+        @Override
+        public Integer call() throws CommandFailure, IOException {
+            if (path != null && RegisteredFiles.isTop(path)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "'" + path
+                                + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
+                                + " name a path, or use 'trash empty' without one");
+            }
+            Name name = path == null ? null : Name.of(path);
+            consent.ask(
+                    "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?",
+                    streams);
+            RequestProto request = RequestProto.newBuilder()
+                    .setEmptyTrash(
+                            name == null
+                                    ? ""
+                                    : name.isDirectory()
+                                            ? name.prefix()
+                                            : name.path().value())
+                    .build();
+            List<EmptiedTrashProto> members = new ArrayList<>();
+            int code;
+            boolean isRegistered;
+            try (ControlClient client = node.connect();
+                    Progress progress = output.progress(streams)) {
+                RegisteredFiles files = new RegisteredFiles(client, streams);
+                isRegistered = name != null && (files.file(name) != null || files.hasFilesBelow(name.path()));
+                code = client.run(request, reply -> {
+                            if (reply.hasEmptied()) {
+                                members.add(reply.getEmptied());
+                            } else {
+                                progress.show(reply, streams);
+                            }
+                        })
+                        .getCode();
+            }
+            members.forEach(this::print);
+            List<String> incomplete = members.stream()
+                    .filter(member -> !isComplete(member))
+                    .map(EmptiedTrashProto::getMember)
+                    .toList();
+            if (!incomplete.isEmpty()) {
+                streams.err()
+                        .println("The trash of " + String.join(", ", incomplete)
+                                + " may still have files: see 'status', and run this command again");
+            }
+            if (!output.quiet) {
+                if (isRegistered) {
+                    streams.err().println("The registered files of " + name + " stay: 'rm' deletes them");
+                }
+                streams.err()
+                        .println(
+                                "Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");
+            }
+            return code;
+        }
+
+        private static boolean isComplete(EmptiedTrashProto member) {
+            return member.getOutcome().equals(Outcome.EMPTIED.name());
+        }
+
+        private void print(EmptiedTrashProto member) {
+            if (output.json) {
+                Map<String, Object> json = new LinkedHashMap<>();
+                json.put("member", member.getMember());
+                json.put("outcome", member.getOutcome().toLowerCase(Locale.ROOT));
+                json.put("files", member.getFiles());
+                json.put("size_bytes", member.getBytes());
+                json.put("remaining_files", member.getRemainingFiles());
+                json.put("reason", isComplete(member) ? null : member.getReason());
+                streams.out().println(Json.text(json));
+                return;
+            }
+            List<String> parts = new ArrayList<>();
+            if (isComplete(member) || member.getFiles() > 0) {
+                parts.add("deleted " + Amounts.files(member.getFiles()) + ", " + Amounts.size(member.getBytes()));
+            }
+            if (member.getRemainingFiles() > 0) {
+                parts.add("still has " + Amounts.files(member.getRemainingFiles()));
+            }
+            if (!isComplete(member)) {
+                parts.add("not emptied: " + member.getReason());
+            }
+            if (!output.quiet || !isComplete(member)) {
+                streams.out().println(member.getMember() + ": " + String.join("; ", parts));
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+/**
+ * Changes the manifest: {@code change}, {@code register}, {@code cp}, {@code mv}, {@code rm} and {@code trash}.
+ *
+ * <p>A command collects each {@link io.filereplication.cli.change.Operation} in {@link io.filereplication.cli.change.Parts}, and
+ * {@link io.filereplication.cli.change.Commit} sends them to the node.
+ */
+@NullMarked
+package io.filereplication.cli.change;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,47 @@
+package io.filereplication.cli.cluster;
+
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.proto.ControlProtocol.CatchUpProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.time.Duration;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "catch-up",
+        description = {
+            "Makes this node look for missing files now, not at the next interval, and pull them.",
+            "Ends when no file is missing."
+        },
+        mixinStandardHelpOptions = true)
+public final class CatchUpCommand extends ControlCommand {
+    @Option(
+            names = "--wait",
+            paramLabel = "DURATION",
+            defaultValue = "10m",
+            description = "How long to wait, 0 for not at all; default: ${DEFAULT-VALUE}.")
+    private Duration wait = Duration.ofMinutes(10);
+
+    public CatchUpCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        CatchUpProto catchUp =
+                CatchUpProto.newBuilder().setWaitMillis(wait.toMillis()).build();
+        return run(RequestProto.newBuilder().setCatchUp(catchUp).build(), finding -> {}, this::sentence);
+    }
+
+    private String sentence(Map<String, Long> totals) {
+        return wait.isZero()
+                ? "The scan was requested; 'status' shows the missing files"
+                : "Caught up: " + totals.getOrDefault("scanned", 0L) + " entries scanned, "
+                        + totals.getOrDefault("pulled", 0L) + " files of "
+                        + Amounts.size(totals.getOrDefault("pulled_bytes", 0L)) + " pulled";
+    }
+}

@@ -1,0 +1,235 @@
+package io.filereplication.cli.cluster;
+
+import io.filereplication.NodeId;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Table;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.pull.Transfer;
+import io.filereplication.status.GroupOverview;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.status.StatusMessages;
+import io.filereplication.status.WriteOutlook;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Formats the members' status for people and for scripts. */
+public final class GroupStatus {
+    private final GroupOverview group;
+    /** Empty if the node has an older build. */
+    private final String name;
+    /** A UUID; empty if the node has an older build. */
+    private final String groupId;
+    /** Null if only one node was asked. */
+    private final @Nullable WriteOutlook writes;
+
+    private GroupStatus(GroupOverview group, String name, String groupId, @Nullable WriteOutlook writes) {
+        this.group = group;
+        this.name = name;
+        this.groupId = groupId;
+        this.writes = writes;
+    }
+
+    /** {@code due} is a log index that every member should have applied by now, or -1. */
+    static GroupStatus of(List<MemberProto> replies, long due) {
+        Map<NodeId, MemberAnswer<NodeStatus>> all = new LinkedHashMap<>();
+        for (MemberProto reply : replies) {
+            all.put(
+                    NodeId.of(reply.getId()),
+                    reply.hasStatus()
+                            ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(reply.getStatus()))
+                            : new MemberAnswer.Silent<>(reply.getReason()));
+        }
+        return new GroupStatus(new GroupOverview(all, Set.of(), due), "", "", null);
+    }
+
+    /** Returns a copy that begins with the name of the group and, if all members were asked, says if writes go on. */
+    GroupStatus titled(String groupName, String uuid, boolean isOfAll) {
+        return new GroupStatus(group, groupName, uuid, isOfAll ? WriteOutlook.of(group) : null);
+    }
+
+    /** See {@link GroupOverview#committedIndex}. */
+    long committedIndex() {
+        return group.committedIndex();
+    }
+
+    /** See {@link GroupOverview#hasApplied}. */
+    boolean hasApplied(long index) {
+        return group.hasApplied(index);
+    }
+
+    /** See {@link GroupOverview#isHealthy}. */
+    boolean isHealthy() {
+        return group.isHealthy();
+    }
+
+    List<String> lines(boolean json) {
+        return json ? List.of(Json.text(json())) : text();
+    }
+
+    private List<String> text() {
+        Table table = new Table()
+                .row(
+                        "MEMBER", "ROLE", "TERM", "APPLIED", "LAG", "READY", "FILES", "BYTES", "MISSING", "OLDEST",
+                        "ADDRESS", "TRASH");
+        group.nodes()
+                .forEach((id, node) -> table.row(
+                        id.value(),
+                        node.role().name().toLowerCase(Locale.ROOT),
+                        Long.toString(node.term()),
+                        Long.toString(node.appliedIndex()),
+                        Long.toString(group.lag(node)),
+                        node.fullyCaughtUp() ? "yes" : "no",
+                        Long.toString(node.files()),
+                        Amounts.size(node.bytes()),
+                        missing(node),
+                        node.statistic("missing") == 0 ? "-" : Amounts.millis(node.statistic("oldest_missing_age_ms")),
+                        group.address(id).orElse("-"),
+                        Amounts.trash(node.trash())));
+        group.silent()
+                .keySet()
+                .forEach(id -> table.row(
+                        id.value(),
+                        "-",
+                        "-",
+                        "-",
+                        "-",
+                        "no",
+                        "-",
+                        "-",
+                        "-",
+                        "-",
+                        group.address(id).orElse("-"),
+                        "-"));
+        List<String> lines = new ArrayList<>();
+        if (writes != null || !name.isEmpty()) {
+            lines.add((name.isEmpty() ? "This group" : "Group " + name)
+                    + (writes == null ? "" : ": " + writes.sentence()));
+        }
+        lines.addAll(table.lines());
+        group.silent().forEach((id, reason) -> lines.add(id + " does not answer: " + reason));
+        group.nodes().forEach((id, node) -> {
+            group.late(node).ifPresent(late -> lines.add(id + " " + late));
+            node.problems().forEach(problem -> lines.add(id + ": " + problem));
+            node.failures()
+                    .forEach(failure ->
+                            lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
+                                    + " attempts): " + failure.reason()));
+            transfers(node)
+                    .forEach(transfer -> lines.add(id + " receives " + transfer.path() + " from "
+                            + String.join(", ", sources(transfer)) + ": " + Amounts.size(transfer.receivedBytes())
+                            + " of "
+                            + Amounts.size(transfer.sizeBytes())));
+        });
+        return lines.stream().map(Paths::printable).toList();
+    }
+
+    private static List<Transfer> transfers(NodeStatus node) {
+        NodeStatus.ProcessStatus process = node.process();
+        return process == null ? List.of() : process.transfers();
+    }
+
+    private static List<String> sources(Transfer transfer) {
+        return transfer.sources().stream().map(NodeId::value).toList();
+    }
+
+    private static String missing(NodeStatus node) {
+        long missing = node.statistic("missing");
+        return missing == 0 ? "0" : missing + " (" + Amounts.size(node.statistic("missing_bytes")) + ")";
+    }
+
+    private Map<String, Object> json() {
+        List<Object> members = new ArrayList<>();
+        group.nodes().forEach((id, node) -> members.add(json(node)));
+        group.silent()
+                .forEach((id, reason) -> members.add(ordered(
+                        "id",
+                        id.value(),
+                        "answers",
+                        false,
+                        "reason",
+                        reason,
+                        "address",
+                        group.address(id).orElse(null))));
+        Map<String, Object> json =
+                ordered("committed_index", committedIndex(), "well", isHealthy(), "members", members);
+        json.put("group", name.isEmpty() ? null : name);
+        json.put("group_id", groupId.isEmpty() ? null : groupId);
+        json.put("writable", writes == null ? null : writes.goesOn());
+        json.put("spare_voters", writes == null ? null : writes.spareVoters());
+        return json;
+    }
+
+    private Map<String, Object> json(NodeStatus node) {
+        Map<String, Object> json = ordered("id", node.id().value(), "answers", true);
+        json.put("role", node.role().name().toLowerCase(Locale.ROOT));
+        json.put("leader", node.leader() == null ? null : node.leader().value());
+        json.put("term", node.term());
+        json.put("committed_index", node.committedIndex());
+        json.put("applied_index", node.appliedIndex());
+        json.put("lag", group.lag(node));
+        json.put("files", node.files());
+        json.put("bytes", node.bytes());
+        json.put("fully_caught_up", node.fullyCaughtUp());
+        json.put("catch_up_completed", node.catchUpCompleted());
+        json.put("caught_up_index", node.caughtUpIndex());
+        json.put(
+                "peers",
+                node.members().stream()
+                        .map(member -> ordered(
+                                "id", member.id().value(),
+                                "address", member.address(),
+                                "data_stream_address", member.dataStreamAddress(),
+                                "listener", member.isListener()))
+                        .toList());
+        json.put("problems", node.problems());
+        json.put(
+                "failures",
+                node.failures().stream()
+                        .map(failure -> ordered(
+                                "path", failure.version().path().value(),
+                                "version", failure.version().contentLsn().toString(),
+                                "attempts", failure.attempts(),
+                                "reason", failure.reason()))
+                        .toList());
+        json.put(
+                "transfers",
+                transfers(node).stream()
+                        .map(transfer -> ordered(
+                                "path", transfer.path().value(),
+                                "size", transfer.sizeBytes(),
+                                "received", transfer.receivedBytes(),
+                                "from", sources(transfer)))
+                        .toList());
+        json.put("statistics", node.statistics());
+        json.put("address", group.address(node.id()).orElse(null));
+        json.put("trash", json(node.trash()));
+        return json;
+    }
+
+    public static @Nullable Map<String, Object> json(NodeStatus.@Nullable Trash trash) {
+        return trash == null
+                ? null
+                : ordered(
+                        "files", trash.files(),
+                        "size_bytes", trash.bytes(),
+                        "oldest_age_ms", trash.oldestAgeMillis(),
+                        "max_bytes", trash.maxBytes(),
+                        "early_files", trash.earlyFiles());
+    }
+
+    private static Map<String, Object> ordered(@Nullable Object... namesAndValues) {
+        Map<String, Object> map = new LinkedHashMap<>();
+        for (int i = 0; i < namesAndValues.length; i += 2) {
+            map.put(String.valueOf(namesAndValues[i]), namesAndValues[i + 1]);
+        }
+        return map;
+    }
+}

@@ -1,0 +1,138 @@
+package io.filereplication.cli.cluster;
+
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.node.config.PeerText;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.proto.ControlProtocol.EnableFormatProto;
+import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
+import io.filereplication.node.control.proto.ControlProtocol.LeaveProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.time.Duration;
+import java.util.Map;
+import org.apache.ratis.protocol.RaftPeer;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "member",
+        description =
+                "Adds a member to the group, removes one, recovers a group without a quorum, or ends an upgrade of all members.",
+        synopsisSubcommandLabel = "COMMAND",
+        mixinStandardHelpOptions = true)
+public final class MemberCommand {
+    private static final String FORCE =
+            "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
+                    + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.";
+
+    @Command(
+            name = "add",
+            description = "Adds a running node that was started with --join.",
+            mixinStandardHelpOptions = true)
+    public static final class Add extends ControlCommand {
+        @Parameters(
+                paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
+                description = "The new member, with the addresses of its --peer option.")
+        private String member = "";
+
+        @Option(
+                names = "--wait",
+                paramLabel = "DURATION",
+                defaultValue = "30s",
+                description = "How long to wait; default: ${DEFAULT-VALUE}.")
+        private Duration wait = Duration.ofSeconds(30);
+
+        @Option(names = "--force", description = FORCE)
+        private boolean force;
+
+        @Option(
+                names = "--listener",
+                description =
+                        "Adds a listener, which has every file but no vote. The node must have been started with --role listener.")
+        private boolean listener;
+
+        public Add(Streams streams) {
+            super(streams);
+        }
+
+        @Override
+        public Integer call() throws CommandFailure {
+            RaftPeer peer = PeerText.requireTwoPorts(PeerText.parse(member));
+            JoinProto join = JoinProto.newBuilder()
+                    .setId(peer.getId().toString())
+                    .setAddress(peer.getAddress())
+                    .setDataStreamAddress(peer.getDataStreamAddress())
+                    .setWaitMillis(wait.toMillis())
+                    .setForce(force)
+                    .build();
+            RequestProto.Builder request = RequestProto.newBuilder();
+            return run(
+                    (listener ? request.setAddListener(join) : request.setAddMember(join)).build(),
+                    finding -> {},
+                    totals -> peer.getId() + (listener ? " is a listener" : " is a member") + voters(totals));
+        }
+    }
+
+    @Command(
+            name = "remove",
+            description = "Removes a member, running or not. Do not use its id again.",
+            mixinStandardHelpOptions = true)
+    public static final class Remove extends ControlCommand {
+        @Parameters(paramLabel = "ID", description = "The member.")
+        private String member = "";
+
+        @Option(
+                names = "--wait",
+                paramLabel = "DURATION",
+                defaultValue = "30s",
+                description = "How long to wait; default: ${DEFAULT-VALUE}.")
+        private Duration wait = Duration.ofSeconds(30);
+
+        @Option(names = "--force", description = FORCE)
+        private boolean force;
+
+        public Remove(Streams streams) {
+            super(streams);
+        }
+
+        @Override
+        public Integer call() throws CommandFailure {
+            LeaveProto leave = LeaveProto.newBuilder()
+                    .setId(member)
+                    .setWaitMillis(wait.toMillis())
+                    .setForce(force)
+                    .build();
+            return run(
+                    RequestProto.newBuilder().setRemoveMember(leave).build(),
+                    finding -> {},
+                    totals -> member + " is not a member" + voters(totals));
+        }
+    }
+
+    @Command(
+            name = "enable-format",
+            description =
+                    "Enables a new log format now, not a day after the last member was upgraded. Then no member can return to the older build.",
+            mixinStandardHelpOptions = true)
+    public static final class EnableFormat extends ControlCommand {
+        public EnableFormat(Streams streams) {
+            super(streams);
+        }
+
+        @Override
+        public Integer call() throws CommandFailure {
+            return run(
+                    RequestProto.newBuilder()
+                            .setEnableFormat(EnableFormatProto.getDefaultInstance())
+                            .build(),
+                    finding -> {},
+                    totals -> "Log format " + totals.getOrDefault("format", 0L)
+                            + " is enabled. This is the newest one of this node's build");
+        }
+    }
+
+    private static String voters(Map<String, Long> totals) {
+        return "; voters: " + totals.getOrDefault("members", 0L);
+    }
+}

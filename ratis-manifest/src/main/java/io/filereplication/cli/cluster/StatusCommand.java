@@ -1,0 +1,133 @@
+package io.filereplication.cli.cluster;
+
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "status",
+        description = {
+            "Says if writes go on, and shows the members of the group: address, role, log index applied, lag, readiness, missing files, problems, failures.",
+            "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing.",
+            "TRASH is the size of the deleted and replaced files that it can restore, with the age of the oldest."
+        },
+        mixinStandardHelpOptions = true)
+public final class StatusCommand extends ControlCommand {
+    private static final long PAUSE_MILLIS = 100;
+    private static final String CLEAR = "\u001b[H\u001b[J";
+
+    @Option(
+            names = {"-w", "--watch"},
+            arity = "0..1",
+            fallbackValue = "2s",
+            paramLabel = "DURATION",
+            description = "Refreshes the output until it is stopped, by default every ${FALLBACK-VALUE}.")
+    private @Nullable Duration watch;
+
+    @Option(names = "--local", description = "Shows only this node, and asks no other member.")
+    private boolean local;
+
+    @Option(
+            names = "--check",
+            description =
+                    "Ends with exit code 8 unless every listed member answers, applies the log, is caught up and has no problem.")
+    private boolean check;
+
+    @Option(
+            names = "--timeout",
+            paramLabel = "DURATION",
+            defaultValue = "2s",
+            description =
+                    "How long to wait for the other members, and for those that are behind; default: ${DEFAULT-VALUE}.")
+    private Duration timeout = Duration.ofSeconds(2);
+
+    public StatusCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, InterruptedException {
+        if (watch == null) {
+            GroupStatus group = pollUntilApplied();
+            show(group);
+            streams.requireWritten();
+            return (!check || group.isHealthy() ? ExitCode.OK : ExitCode.NOT_WELL).number();
+        }
+        GroupStatus group = poll(-1);
+        clear();
+        show(group);
+        // An error means that nobody reads the output any more.
+        while (!streams.out().checkError()) {
+            TimeUnit.MILLISECONDS.sleep(watch.toMillis());
+            group = refresh(group);
+        }
+        return ExitCode.OK.number();
+    }
+
+    /**
+     * Polls until all members have applied the present commit index, or until the timeout. A member that makes no
+     * progress is then reported.
+     */
+    private GroupStatus pollUntilApplied() throws CommandFailure, InterruptedException {
+        long end = System.nanoTime() + timeout.toNanos();
+        GroupStatus group = poll(-1);
+        long due = group.committedIndex();
+        while (!group.hasApplied(due) && System.nanoTime() - end < 0) {
+            TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
+            group = poll(due);
+        }
+        return group;
+    }
+
+    /** Polls again. The watch continues if the node is unreachable, because the user may be waiting for its restart. */
+    private GroupStatus refresh(GroupStatus before) {
+        try {
+            GroupStatus group = poll(before.committedIndex());
+            clear();
+            show(group);
+            return group;
+        } catch (CommandFailure e) {
+            clear();
+            streams.err().println(e.getMessage());
+            return before;
+        }
+    }
+
+    private void clear() {
+        if (streams.terminal() && !output.json) {
+            Streams.unfiltered(streams.out()).print(CLEAR);
+            streams.out().flush();
+        }
+    }
+
+    private void show(GroupStatus group) {
+        group.lines(output.json).forEach(streams.out()::println);
+        streams.out().flush();
+    }
+
+    private GroupStatus poll(long due) throws CommandFailure {
+        List<MemberProto> replies = new ArrayList<>();
+        try (ControlClient client = node.connect()) {
+            DoneProto done = client.run(
+                    RequestProto.newBuilder()
+                            .setStatus(MembersProto.newBuilder()
+                                    .setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis())))
+                            .build(),
+                    reply -> replies.add(reply.getMember()));
+            return GroupStatus.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
+        }
+    }
+}

@@ -1,0 +1,123 @@
+package io.filereplication.cli.cluster;
+
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.SizeConverter;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
+import io.filereplication.status.NodeStatus;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "verify",
+        description = {
+            "Hashes this node's files, and pulls damaged and missing files from other members.",
+            "Also counts unregistered files below the storage root and lists up to 10,000 of them, but does not touch them. "
+                    + "Names directories that it cannot read, and names that no path can have. "
+                    + "Ends with exit code 8 if files stay damaged or missing."
+        },
+        mixinStandardHelpOptions = true)
+public final class VerifyCommand extends ControlCommand {
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "PREFIX",
+            defaultValue = "",
+            description = "Only paths that begin with PREFIX; default: all.")
+    private String prefix = "";
+
+    @Option(
+            names = "--rate",
+            paramLabel = "SIZE",
+            converter = SizeConverter.class,
+            defaultValue = "0",
+            description = "How many bytes to read per second, such as 50MB; default: no limit.")
+    private long rate;
+
+    @Option(
+            names = "--wait",
+            paramLabel = "DURATION",
+            defaultValue = "5m",
+            description = "How long to wait for repairs; default: ${DEFAULT-VALUE}.")
+    private Duration wait = Duration.ofMinutes(5);
+
+    @Option(
+            names = "--accept",
+            description = "First accepts the manifest, although this node's files belong to another history. "
+                    + "Files that are not in the manifest then go to the trash. "
+                    + "Refused if they do not all fit there.")
+    private boolean accept;
+
+    @Option(names = "--force", description = "With --accept: deletes these files even if they cannot be restored.")
+    private boolean force;
+
+    public VerifyCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        VerifyProto verify = VerifyProto.newBuilder()
+                .setPrefix(prefix)
+                .setBytesPerSecond(rate)
+                .setWaitMillis(wait.toMillis())
+                .setAccept(accept && (prefix.isEmpty() || guardsPrefix()))
+                .setForce(force)
+                .build();
+        int code = run(RequestProto.newBuilder().setVerify(verify).build(), this::print, VerifyCommand::sentence);
+        streams.requireWritten();
+        return code;
+    }
+
+    /**
+     * Returns true if the node itself rejects an acceptance that would delete files outside the prefix. A node of 0.3.0 or older does not,
+     * but it has nothing to accept unless it has a problem.
+     */
+    private boolean guardsPrefix() throws CommandFailure {
+        NodeStatus status;
+        try (ControlClient client = node.connect()) {
+            status = new RegisteredFiles(client, streams).status();
+        }
+        if (status.trash() == null && !status.problems().isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.REFUSED,
+                    "--accept is for all files, not only for '" + prefix
+                            + "', and the node's build cannot tell which it"
+                            + " would delete. Nothing was done: leave out the prefix or --accept");
+        }
+        return status.trash() != null;
+    }
+
+    private void print(FindingProto finding) {
+        if (output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("path", finding.getPath().toStringUtf8());
+            json.put("outcome", finding.getOutcome());
+            streams.out().println(Json.text(json));
+        } else {
+            streams.out().println(Paths.printable(finding.getPath()) + ": " + finding.getOutcome());
+        }
+    }
+
+    private static String sentence(Map<String, Long> totals) {
+        return totals.getOrDefault("files", 0L) + " files of "
+                + Amounts.size(totals.getOrDefault("bytes", 0L)) + ": "
+                + totals.getOrDefault("whole", 0L) + " whole, " + totals.getOrDefault("damaged", 0L)
+                + " damaged, " + totals.getOrDefault("missing", 0L) + " missing; "
+                + totals.getOrDefault("repaired", 0L) + " repaired, "
+                + totals.getOrDefault("remaining", 0L) + " remaining; "
+                + totals.getOrDefault("unregistered", 0L) + " unregistered";
+    }
+}

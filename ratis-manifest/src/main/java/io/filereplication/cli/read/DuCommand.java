@@ -1,0 +1,135 @@
+package io.filereplication.cli.read;
+
+import io.filereplication.FileEntry;
+import io.filereplication.cli.cluster.GroupStatus;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.RegisteredFiles.Name;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.status.NodeStatus;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "du",
+        description = {
+            "Sums up the registered files of a directory and of its subdirectories, by this node's manifest. The total comes last.",
+            "Without PATH, also shows this node's trash: on the standard error, or with --json in the total."
+        },
+        mixinStandardHelpOptions = true)
+public final class DuCommand extends ControlCommand {
+    /** The directories of the last file, innermost first. The files of a directory are adjacent in path order. */
+    private final Deque<Sum> open = new ArrayDeque<>();
+
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "PATH",
+            description = "A directory or a file in the cluster; default: all files.")
+    private String path = "";
+
+    @Option(
+            names = "--depth",
+            paramLabel = "N",
+            defaultValue = "1",
+            description = "How many levels of subdirectories to show; 0: only the total. Default: ${DEFAULT-VALUE}.")
+    private int depth = 1;
+
+    private NodeStatus.@Nullable Trash trash;
+
+    public DuCommand(Streams streams) {
+        super(streams);
+    }
+
+    private static final class Sum {
+        final String path;
+        long files;
+        long bytes;
+
+        Sum(String path) {
+            this.path = path;
+        }
+
+        void add(FileEntry file) {
+            files++;
+            bytes += file.sizeBytes();
+        }
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        if (depth < 0) {
+            throw new CommandFailure(ExitCode.USAGE, "--depth is " + depth + ": give at least 0");
+        }
+        Name name = RegisteredFiles.isTop(path) ? null : Name.of(path);
+        try (ControlClient client = node.connect()) {
+            FileEntry file = name == null ? null : new RegisteredFiles(client, streams).file(name);
+            Sum total = new Sum(file != null ? path : name == null ? "" : name.prefix());
+            open.push(total);
+            if (file != null) {
+                total.add(file);
+            } else {
+                LsCommand.each(client, total.path, null, Long.MAX_VALUE, page -> {
+                    page.forEach(this::add);
+                    streams.requireWritten();
+                });
+            }
+            if (name != null && !name.isDirectory() && total.files == 0) {
+                throw RegisteredFiles.notFound(name);
+            }
+            trash = name == null ? new RegisteredFiles(client, streams).status().trash() : null;
+        }
+        open.forEach(this::print);
+        if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
+            streams.err()
+                    .println("The trash has another " + Amounts.size(trash.bytes()) + " in "
+                            + Amounts.files(trash.files()) + ", the oldest for "
+                            + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
+        }
+        streams.requireWritten();
+        return ExitCode.OK.number();
+    }
+
+    private void add(FileEntry file) {
+        String name = file.path().value();
+        while (!name.startsWith(open.element().path)) {
+            print(open.pop());
+        }
+        int slash = name.indexOf('/', open.element().path.length());
+        for (; slash >= 0 && open.size() <= depth; slash = name.indexOf('/', slash + 1)) {
+            open.push(new Sum(name.substring(0, slash + 1)));
+        }
+        open.forEach(sum -> sum.add(file));
+    }
+
+    private void print(Sum sum) {
+        if (output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("path", sum.path);
+            json.put("files", sum.files);
+            json.put("size_bytes", sum.bytes);
+            if (sum.path.isEmpty()) {
+                json.put("trash", GroupStatus.json(trash));
+            }
+            streams.out().println(Json.text(json));
+        } else {
+            streams.out()
+                    .println(String.format(
+                            "%10s  %9s %-5s  %s",
+                            Amounts.size(sum.bytes),
+                            sum.files,
+                            sum.files == 1 ? "file" : "files",
+                            sum.path.isEmpty() ? "." : sum.path));
+        }
+    }
+}

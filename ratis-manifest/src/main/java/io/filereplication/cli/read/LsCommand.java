@@ -1,0 +1,126 @@
+package io.filereplication.cli.read;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.ListProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.util.ArrayList;
+import java.util.List;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "ls",
+        description = {
+            "Lists the registered files in this node's manifest, in path order: size, time of registration, path.",
+            "To read in pages, give --limit, and for the next page also --after with the last path."
+        },
+        mixinStandardHelpOptions = true)
+public final class LsCommand extends ControlCommand {
+    private static final int PAGE = 1_000;
+
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "PREFIX",
+            defaultValue = "",
+            description = "Only paths that begin with PREFIX; default: all.")
+    private String prefix = "";
+
+    @Option(names = "--after", paramLabel = "PATH", description = "Only paths after this one.")
+    private @Nullable String after;
+
+    @Option(
+            names = {"-n", "--limit"},
+            paramLabel = "N",
+            description = "The largest number of files to list; default: all.")
+    private @Nullable Long limit;
+
+    public LsCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        if (limit != null && limit < 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--limit is " + limit + ": give at least 1, or leave it out for all");
+        }
+        if (prefix.startsWith("/")) {
+            streams.err().println("No path begins with '/': leave it out to list the files below " + prefix);
+        }
+        try (ControlClient client = node.connect()) {
+            each(
+                    client,
+                    prefix,
+                    after == null ? null : Paths.file(after),
+                    limit == null ? Long.MAX_VALUE : limit,
+                    page -> {
+                        print(page);
+                        streams.requireWritten();
+                    });
+        }
+        return ExitCode.OK.number();
+    }
+
+    /** Receives some entries. */
+    @FunctionalInterface
+    public interface Page {
+        void accept(List<FileEntry> entries) throws CommandFailure;
+    }
+
+    /** Passes at most {@code limit} entries of the node's manifest to {@code pages}, in path order. */
+    public static void each(ControlClient client, String prefix, @Nullable FilePath after, long limit, Page pages)
+            throws CommandFailure {
+        long left = limit;
+        FilePath last = after;
+        while (left > 0) {
+            List<FileEntry> page = page(client, prefix, last, (int) Math.min(PAGE, left));
+            if (page.isEmpty()) {
+                return;
+            }
+            pages.accept(page);
+            left -= page.size();
+            last = page.get(page.size() - 1).path();
+        }
+    }
+
+    private static List<FileEntry> page(ControlClient client, String prefix, @Nullable FilePath behind, int entries)
+            throws CommandFailure {
+        ListProto.Builder list = ListProto.newBuilder().setPrefix(prefix).setLimit(entries);
+        if (behind != null) {
+            list.setAfter(ByteString.copyFrom(behind.toUtf8()));
+        }
+        List<FileEntry> page = new ArrayList<>();
+        client.run(
+                RequestProto.newBuilder().setList(list).build(),
+                reply -> reply.getEntries().getEntriesList().forEach(entry -> page.add(ManifestCodec.entry(entry))));
+        return page;
+    }
+
+    private void print(List<FileEntry> page) {
+        StringBuilder lines = new StringBuilder();
+        for (FileEntry entry : page) {
+            lines.append(
+                            output.json
+                                    ? Json.text(Backup.json(entry))
+                                    : String.format(
+                                            "%10s  %s  %s",
+                                            Amounts.size(entry.sizeBytes()), entry.createdAt(), entry.path()))
+                    .append('\n');
+        }
+        streams.out().print(lines.toString());
+    }
+}

@@ -1,0 +1,140 @@
+package io.filereplication.cli.read;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.console.Table;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.status.FileStatus;
+import io.filereplication.status.StatusMessages;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "stat",
+        description = "Shows the file that is registered at a path, and which members have it.",
+        mixinStandardHelpOptions = true)
+public final class StatCommand extends ControlCommand {
+    private static final String IS_DIRECTORY = " is a directory: 'ls' lists its files, and 'du' sums them up";
+
+    @Parameters(paramLabel = "PATH", description = "A path in the cluster.")
+    private String path = "";
+
+    @Option(
+            names = "--timeout",
+            paramLabel = "DURATION",
+            defaultValue = "2s",
+            description = "How long to wait for the other members; default: ${DEFAULT-VALUE}.")
+    private Duration timeout = Duration.ofSeconds(2);
+
+    public StatCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        if (path.endsWith("/")) {
+            throw new CommandFailure(ExitCode.USAGE, path + IS_DIRECTORY);
+        }
+        FilePath wanted = Paths.file(path);
+        FileEntry entry;
+        List<MemberProto> members = new ArrayList<>();
+        try (ControlClient client = node.connect()) {
+            RegisteredFiles files = new RegisteredFiles(client, streams);
+            entry = files.file(wanted);
+            if (entry == null) {
+                throw new CommandFailure(
+                        ExitCode.NOT_FOUND,
+                        files.hasFilesBelow(wanted)
+                                ? wanted + IS_DIRECTORY
+                                : "No file is registered as " + wanted
+                                        + " on this node: 'ls' lists the registered files");
+            }
+            client.run(
+                    RequestProto.newBuilder()
+                            .setHolders(MembersProto.newBuilder()
+                                    .setPath(ByteString.copyFrom(wanted.toUtf8()))
+                                    .setWaitMillis(timeout.toMillis()))
+                            .build(),
+                    reply -> members.add(reply.getMember()));
+        }
+        print(entry, members);
+        streams.requireWritten();
+        return ExitCode.OK.number();
+    }
+
+    private void print(FileEntry entry, List<MemberProto> members) {
+        if (output.json) {
+            Map<String, Object> json = Backup.json(entry);
+            json.put(
+                    "members",
+                    members.stream().map(member -> json(entry, member)).toList());
+            streams.out().println(Json.text(json));
+            return;
+        }
+        Table table = new Table()
+                .row("path", entry.path().toString())
+                .row("size", entry.sizeBytes() + " bytes")
+                .row("sha256", entry.sha256().hex())
+                .row("origin", entry.originNodeId().toString())
+                .row("created", entry.createdAt().toString())
+                .row("version", entry.contentLsn().toString());
+        entry.attributes().asMap().forEach((key, value) -> table.row("attribute", key + " = " + value));
+        members.forEach(member -> table.row("member " + member.getId(), holding(entry, member)));
+        table.lines().forEach(streams.out()::println);
+    }
+
+    private static Map<String, Object> json(FileEntry entry, MemberProto member) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("id", member.getId());
+        if (member.hasStatus()) {
+            FileStatus status = StatusMessages.decodeFile(member.getStatus());
+            json.put("answers", true);
+            json.put("holds", status.holds(entry.contentLsn()));
+            json.put("held_version", text(status.held()));
+            json.put("registered_version", text(status.registered()));
+            json.put("applied_index", status.appliedIndex());
+        } else {
+            json.put("answers", false);
+            json.put("reason", member.getReason());
+        }
+        return json;
+    }
+
+    private static @Nullable String text(@Nullable Lsn lsn) {
+        return lsn == null ? null : lsn.toString();
+    }
+
+    private static String holding(FileEntry entry, MemberProto member) {
+        if (!member.hasStatus()) {
+            return "does not answer: " + member.getReason();
+        }
+        FileStatus status = StatusMessages.decodeFile(member.getStatus());
+        if (status.holds(entry.contentLsn())) {
+            return "holds it";
+        }
+        if (status.appliedIndex() < entry.contentLsn().index()) {
+            return "has not applied this version yet";
+        }
+        return status.held() == null ? "does not hold it" : "holds version " + status.held();
+    }
+}

@@ -1,0 +1,145 @@
+package io.filereplication.cli.read;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.disk.FileHasher;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.FileVisitResult;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.SimpleFileVisitor;
+import java.nio.file.attribute.BasicFileAttributes;
+import org.jspecify.annotations.Nullable;
+
+/** The local directory that {@code get -r} fills. No link below it is followed, and no node's storage root is entered. Not thread-safe. */
+final class TargetTree {
+    private final Path root;
+    private final byte[] buffer = new byte[MessageChannel.DATA_BYTES];
+
+    /** Creates the directory if it does not exist. The directory itself may be a link. */
+    TargetTree(Path directory) throws CommandFailure, IOException {
+        Path absolute = directory.toAbsolutePath();
+        boolean exists = Files.exists(absolute, LinkOption.NOFOLLOW_LINKS);
+        Path existing = exists ? absolute : absolute.getParent();
+        if (existing == null || !Files.isDirectory(existing)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    exists
+                            ? directory + " is not a directory: choose another target"
+                            : "There is no directory " + existing + ": make it first");
+        }
+        for (Path above = existing.toRealPath(); above != null; above = above.getParent()) {
+            if (isStorageRoot(above)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        directory + " is among a node's files, " + above + ": choose a target outside, or use 'cp -r'");
+            }
+        }
+        root = (exists ? absolute : Files.createDirectory(absolute)).toRealPath();
+    }
+
+    private static boolean isStorageRoot(Path directory) {
+        return Files.exists(directory.resolve(FilePath.RESERVED_SEGMENT).resolve("lock"));
+    }
+
+    /** A file cannot get its place. The message completes a sentence about the file. */
+    static final class ObstacleException extends IOException {
+        private static final long serialVersionUID = 1L;
+
+        ObstacleException(String message) {
+            super(message);
+        }
+    }
+
+    /**
+     * Creates the directories of a file, and returns its place.
+     *
+     * @param name the end of a {@link FilePath}, so it has no segment '..'
+     */
+    Path reach(String name) throws IOException {
+        Path place = root;
+        String[] segments = name.split("/", -1);
+        for (int i = 0; i < segments.length - 1; i++) {
+            place = place.resolve(segments[i]);
+            BasicFileAttributes seen = stat(place);
+            if (seen == null) {
+                Files.createDirectory(place);
+            } else if (!seen.isDirectory()) {
+                throw new ObstacleException(
+                        place + " is a " + (seen.isSymbolicLink() ? "link" : "file") + ", not a directory: remove it");
+            } else if (isStorageRoot(place)) {
+                throw new ObstacleException(place + " has a node's files: choose another target");
+            }
+        }
+        return place.resolve(segments[segments.length - 1]);
+    }
+
+    private static @Nullable BasicFileAttributes stat(Path path) throws IOException {
+        try {
+            return Files.readAttributes(path, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
+        } catch (NoSuchFileException e) {
+            return null;
+        }
+    }
+
+    /** Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the way. */
+    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks, FileHasher.Progress<CommandFailure> reading)
+            throws CommandFailure, IOException {
+        BasicFileAttributes seen = stat(place);
+        if (seen != null && seen.isDirectory()) {
+            throw new ObstacleException(place + " is a directory: remove it");
+        }
+        if (seen != null && !seen.isRegularFile() && !mayReplaceLinks) {
+            throw new ObstacleException(place + " is a link or a device: replace it with --force");
+        }
+        if (seen == null || !seen.isRegularFile() || seen.size() != entry.sizeBytes()) {
+            return false;
+        }
+        try (InputStream in = Files.newInputStream(place, LinkOption.NOFOLLOW_LINKS)) {
+            return FileHasher.sha256(in, buffer, reading).equals(entry.sha256());
+        }
+    }
+
+    /**
+     * The files in the directory.
+     *
+     * @param isComplete false if a directory could not be read
+     */
+    record Count(long files, boolean isComplete) {}
+
+    /** Counts the regular files, and deletes the partial files of killed commands. */
+    Count sweep() throws IOException {
+        var visitor = new SimpleFileVisitor<Path>() {
+            long files;
+            boolean isComplete = true;
+
+            @Override
+            public FileVisitResult visitFile(Path file, BasicFileAttributes seen) {
+                if (seen.isRegularFile()
+                        && !(TargetFile.isAbandoned(file) && file.toFile().delete())) {
+                    files++;
+                }
+                return FileVisitResult.CONTINUE;
+            }
+
+            @Override
+            public FileVisitResult visitFileFailed(Path file, IOException failure) {
+                isComplete = false;
+                return FileVisitResult.CONTINUE;
+            }
+        };
+        Files.walkFileTree(root, visitor);
+        return new Count(visitor.files, visitor.isComplete);
+    }
+
+    @Override
+    public String toString() {
+        return root.toString();
+    }
+}

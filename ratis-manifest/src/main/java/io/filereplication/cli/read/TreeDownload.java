@@ -1,0 +1,271 @@
+package io.filereplication.cli.read;
+
+import io.filereplication.FileEntry;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.log.Closer;
+import io.filereplication.log.Reasons;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.node.control.proto.ControlProtocol.TreeProto;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One run of {@code get -r}. The node lists the files of one log index in pages, and sends those of a page that the target lacks. A file
+ * that cannot be written is named, and the others follow.
+ */
+final class TreeDownload {
+    /** Files are synced together, which saves journal commits, at the end of a page or after this many bytes. */
+    private static final long BATCH_BYTES = 64L << 20;
+    /** The node hears from the command after this many compared bytes, so that it does not close the connection. */
+    private static final long SILENT_BYTES = 64L << 20;
+
+    private final ControlCommand command;
+    private final ControlClient client;
+    private final Progress progress;
+    private final String prefix;
+    private final Path directory;
+    private final boolean mayReplaceLinks;
+    /** The requested files of this page that the node has not begun to send. */
+    private final Deque<FileEntry> requested = new ArrayDeque<>();
+    /** The files that have no name yet. Only the last one can be incomplete. */
+    private final Deque<Arriving> batch = new ArrayDeque<>();
+
+    private @Nullable TargetTree target;
+    private long totalBytes;
+    private long doneBytes;
+    private long silentBytes;
+    private long batchBytes;
+    private long copied;
+    private long copiedBytes;
+    private long unchanged;
+    private long failed;
+
+    /** {@code file} is null if it could not be created; its bytes are then dropped. */
+    private record Arriving(FileEntry entry, @Nullable TargetFile file, Reception reception) {}
+
+    TreeDownload(
+            ControlCommand command,
+            ControlClient client,
+            Progress progress,
+            String prefix,
+            Path directory,
+            boolean mayReplaceLinks) {
+        this.command = command;
+        this.client = client;
+        this.progress = progress;
+        this.prefix = prefix;
+        this.directory = directory;
+        this.mayReplaceLinks = mayReplaceLinks;
+    }
+
+    /** Copies the files, prints the totals, and returns the exit code. */
+    int run(Duration wait) throws CommandFailure, IOException {
+        RequestProto request = RequestProto.newBuilder()
+                .setGetTree(TreeProto.newBuilder().setPrefix(prefix).setWaitMillis(wait.toMillis()))
+                .build();
+        Map<String, Long> totals;
+        try {
+            totals = client.run(request, this::accept).getTotalsMap();
+        } finally {
+            batch.stream().map(Arriving::file).filter(file -> file != null).forEach(Closer::closeQuietly);
+        }
+        progress.close();
+        TargetTree.Count found = target().sweep();
+        long others = found.files() - copied - unchanged;
+        if (others < 0 && found.isComplete()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    target() + " lacks " + -others + " of the files: its disk takes different names for the same,"
+                            + " such as upper and lower case, or another program deletes files. Choose another target");
+        }
+        ViewTotals view = ViewTotals.of(totals);
+        print(view, Math.max(0, others));
+        return (failed > 0 ? ExitCode.FAILED : view.excluded() > 0 ? ExitCode.NOT_HERE : ExitCode.OK).number();
+    }
+
+    /** The directory is created only after the node has accepted the request. */
+    private TargetTree target() throws CommandFailure {
+        try {
+            target = target == null ? new TargetTree(directory) : target;
+            return target;
+        } catch (IOException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED, "The directory " + directory + " cannot be made: " + reason(e), e);
+        }
+    }
+
+    private void accept(ReplyProto reply) throws CommandFailure {
+        switch (reply.getReplyCase()) {
+            case ENTRIES -> select(reply.getEntries().getEntriesList());
+            case CONTENT -> begin(requested.remove());
+            case DATA -> take(reply.getData());
+            case PROGRESS -> {
+                if (reply.getProgress().getBytes()) {
+                    totalBytes = reply.getProgress().getTotal();
+                } else {
+                    progress.show(reply.getProgress());
+                }
+            }
+            case NOTICE -> command.streams.err().println(reply.getNotice());
+            default -> {}
+        }
+    }
+
+    private void select(List<EntryProto> page) throws CommandFailure {
+        byte[] wanted = new byte[page.size()];
+        for (int i = 0; i < wanted.length; i++) {
+            FileEntry entry = ManifestCodec.entry(page.get(i));
+            try {
+                if (target().has(place(entry), entry, mayReplaceLinks, this::compared)) {
+                    unchanged++;
+                    advance(entry.sizeBytes());
+                } else {
+                    wanted[i] = 1;
+                    requested.add(entry);
+                }
+            } catch (IOException e) {
+                fail(entry, reason(e));
+            }
+        }
+        client.select(ByteString.copyFrom(wanted));
+    }
+
+    private Path place(FileEntry entry) throws CommandFailure, IOException {
+        return target().reach(entry.path().value().substring(prefix.length()));
+    }
+
+    private void compared(int bytes) throws CommandFailure {
+        silentBytes += bytes;
+        if (silentBytes >= SILENT_BYTES) {
+            silentBytes = 0;
+            client.select(ByteString.EMPTY);
+        }
+    }
+
+    private void begin(FileEntry entry) throws CommandFailure {
+        TargetFile file = null;
+        try {
+            file = new TargetFile(place(entry));
+        } catch (IOException e) {
+            fail(entry, reason(e));
+        }
+        batch.add(
+                new Arriving(entry, file, new Reception(file == null ? OutputStream.nullOutputStream() : file.out())));
+        take(ByteString.EMPTY);
+    }
+
+    private void take(ByteString data) throws CommandFailure {
+        Arriving last = batch.getLast();
+        last.reception().take(data);
+        advance(data.size());
+        batchBytes += data.size();
+        boolean isComplete = last.reception().receivedBytes() >= last.entry().sizeBytes();
+        if (isComplete && (requested.isEmpty() || batchBytes >= BATCH_BYTES)) {
+            batchBytes = 0;
+            publishBatch();
+        }
+    }
+
+    private void advance(long bytes) {
+        doneBytes += bytes;
+        progress.show("getting", doneBytes, totalBytes, true);
+    }
+
+    /** Syncs all files before the first rename, because each rename would make the next sync commit the journal again. */
+    private void publishBatch() throws CommandFailure {
+        try {
+            for (Arriving each : batch) {
+                if (each.file() != null) {
+                    each.file().sync();
+                }
+            }
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, "The target cannot be written: " + reason(e), e);
+        }
+        for (Arriving each = batch.poll(); each != null; each = batch.poll()) {
+            FileEntry entry = each.entry();
+            try (TargetFile file = each.file()) {
+                if (file != null && each.reception().is(entry.sha256(), entry.sizeBytes())) {
+                    file.publish(true);
+                    copied++;
+                    copiedBytes += entry.sizeBytes();
+                } else if (file != null) {
+                    fail(entry, "its bytes " + Reception.DAMAGED);
+                }
+            } catch (IOException e) {
+                fail(entry, reason(e));
+            }
+        }
+    }
+
+    private static String reason(IOException failure) {
+        if (failure instanceof AccessDeniedException) {
+            return "this user may not use " + failure.getMessage();
+        }
+        return failure instanceof TargetTree.ObstacleException
+                ? String.valueOf(failure.getMessage())
+                : Reasons.of(failure);
+    }
+
+    private void fail(FileEntry entry, String reason) {
+        failed++;
+        if (command.output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("path", entry.path().value());
+            json.put("reason", reason);
+            command.streams.out().println(Json.text(json));
+        } else {
+            command.streams.err().println(entry.path() + " is not copied: " + reason);
+        }
+    }
+
+    private void print(ViewTotals view, long others) throws CommandFailure {
+        long files = copied + unchanged;
+        if (command.output.json) {
+            Map<String, Object> json = new LinkedHashMap<>();
+            json.put("directory", target().toString());
+            json.put("files", files);
+            json.put("copied", copied);
+            json.put("copied_bytes", copiedBytes);
+            json.put("unchanged", unchanged);
+            json.put("failed", failed);
+            json.put("other_files", others);
+            view.addTo(json);
+            command.streams.out().println(Json.text(json));
+            return;
+        }
+        if (!command.output.quiet || view.excluded() > 0) {
+            command.streams
+                    .out()
+                    .println(directory + " has " + files + (files == 1 ? " file" : " files") + view.text() + ": "
+                            + copied
+                            + " copied (" + Amounts.size(copiedBytes) + "), " + unchanged + " unchanged"
+                            + (failed > 0 ? "; " + failed + " failed" : ""));
+        }
+        if (others > 0) {
+            command.streams
+                    .err()
+                    .println("Other files that stay in " + directory + ": " + others
+                            + ". For exactly the files of the cluster, choose a new directory");
+        }
+    }
+}

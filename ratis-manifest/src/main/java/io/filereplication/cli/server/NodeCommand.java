@@ -1,0 +1,106 @@
+package io.filereplication.cli.server;
+
+import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeProperties;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.FileReplicationNode;
+import java.net.InetSocketAddress;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "node",
+        description = {
+            "Runs a node until SIGTERM or Ctrl-C stops it, with exit code 0.",
+            "Ends with exit code 1 if only a restart helps, for example if the Raft log cannot be written: let a supervisor restart it.",
+            "Settings come from DIR/" + NodeProperties.FILE_NAME
+                    + " or another file. Options override the file. Relative paths in the file start at DIR."
+        },
+        mixinStandardHelpOptions = true)
+public final class NodeCommand implements Callable<Integer> {
+    private final Streams streams;
+    private final CountDownLatch terminated = new CountDownLatch(1);
+
+    @Mixin
+    private final SettingsOptions options = new SettingsOptions();
+
+    @Option(names = "--verbose", description = "Prints more of the log, and the stack trace of a failure.")
+    @SuppressWarnings("UnusedVariable") // Main reads it from the arguments, before anything is parsed
+    private boolean verbose;
+
+    public NodeCommand(Streams streams) {
+        this.streams = streams;
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, InterruptedException {
+        Arguments.requireUtf8Locale();
+        NodeSettings settings = options.settings();
+        Termination.listen(terminated::countDown);
+        for (NodeSettings next = settings; next != null; next = run(next)) {
+            settings = next;
+        }
+        streams.out().println(settings.self().getId() + " has stopped");
+        return ExitCode.OK.number();
+    }
+
+    /**
+     * Runs a node. Returns null after a termination signal, or the settings with which the node must join its group.
+     */
+    private @Nullable NodeSettings run(NodeSettings settings) throws CommandFailure, InterruptedException {
+        Optional<FileReplicationNode.Refusal> refusal = serve(settings);
+        if (refusal.isEmpty()) {
+            return null;
+        }
+        boolean canJoin = refusal.get().canJoin();
+        NodeSettings next = settings.next(canJoin);
+        if (next == null) {
+            throw new CommandFailure(ExitCode.USAGE, refusal.get().sentence());
+        }
+        streams.out()
+                .println("The group exists already: " + settings.self().getId() + " joins it"
+                        + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
+        return next;
+    }
+
+    /**
+     * Runs a node until a termination signal, or until the node must stay out of its group. The node is closed on
+     * return.
+     */
+    private Optional<FileReplicationNode.Refusal> serve(NodeSettings settings)
+            throws CommandFailure, InterruptedException {
+        try (RunningNode node = RunningNode.start(settings)) {
+            InetSocketAddress address = node.http();
+            streams.out()
+                    .println(settings.self().getId() + " is up: Raft at "
+                            + settings.self().getAddress() + ", files at "
+                            + settings.self().getDataStreamAddress()
+                            + (address == null
+                                    ? ""
+                                    : ", HTTP at " + address.getAddress().getHostAddress() + ":" + address.getPort())
+                            + ", commands with --dir " + options.directory());
+            streams.out().flush();
+            while (!terminated.await(1, TimeUnit.SECONDS)) {
+                Optional<FileReplicationNode.Refusal> refusal = node.refusal();
+                if (refusal.isPresent()) {
+                    return refusal;
+                }
+                Optional<String> reason = node.needsRestart();
+                if (reason.isPresent()) {
+                    throw new CommandFailure(ExitCode.FAILED, settings.self().getId() + " has ended: " + reason.get());
+                }
+            }
+            return Optional.empty();
+        }
+    }
+}

@@ -1,0 +1,137 @@
+package io.filereplication.cli.server;
+
+import io.filereplication.FilePath;
+import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.OutputOption;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.RecoveryReport;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "recover",
+        description = {
+            "Makes a stopped member a group of one, after the quorum was lost for good. Without --force, only reports what the member has.",
+            "Give it the options that 'fr node' gets."
+        },
+        mixinStandardHelpOptions = true)
+public final class RecoverCommand implements Callable<Integer> {
+    /** Maximum number of missing files in the output for people. */
+    private static final int MAX_LISTED = 20;
+
+    private final Streams streams;
+
+    @Mixin
+    private final SettingsOptions options = new SettingsOptions();
+
+    @Mixin
+    private final OutputOption output = new OutputOption();
+
+    @Option(
+            names = "--force",
+            description =
+                    "Begins a new history with this member's manifest. Changes that this member never received are lost.")
+    private boolean force;
+
+    public RecoverCommand(Streams streams) {
+        this.streams = streams;
+    }
+
+    @Override
+    public Integer call() throws CommandFailure {
+        Arguments.requireUtf8Locale();
+        NodeSettings settings = options.settings();
+        String id = settings.self().getId().toString();
+        RecoveryReport report = recover(settings);
+        if (output.json) {
+            streams.out().println(Json.text(json(id, report)));
+        } else {
+            print(id, report);
+        }
+        streams.requireWritten();
+        return ExitCode.OK.number();
+    }
+
+    private RecoveryReport recover(NodeSettings settings) throws CommandFailure {
+        FileReplicationNode.Builder node = FileReplicationNode.newBuilder()
+                .setPeer(settings.self())
+                .setGroup(settings.group())
+                .setStorageRoot(settings.files())
+                .setRaftDirectory(settings.raft())
+                .setProperties(settings.properties());
+        try {
+            return force ? node.recover() : node.previewRecovery();
+        } catch (AccessDeniedException e) {
+            throw new CommandFailure(
+                    ExitCode.FAILED, "This user may not use " + e.getFile() + ": recover as the user of the node", e);
+        } catch (IOException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private static Map<String, @Nullable Object> json(String id, RecoveryReport report) {
+        Map<String, @Nullable Object> json = new LinkedHashMap<>();
+        json.put("node", id);
+        json.put("history", report.history());
+        json.put("last_term", report.lastTerm());
+        json.put("last_index", report.lastIndex());
+        json.put("commit_index", report.commitIndex());
+        json.put("members", report.members());
+        json.put("files", report.files());
+        json.put("bytes", report.bytes());
+        json.put("missing_files", report.missingFiles());
+        json.put("missing", report.missing().stream().map(FilePath::value).toList());
+        json.put("warnings", report.warnings());
+        json.put("recovered", report.oldLog().isPresent());
+        json.put("old_log", report.oldLog().map(Path::toString).orElse(null));
+        return json;
+    }
+
+    private void print(String id, RecoveryReport report) {
+        PrintStream out = streams.out();
+        out.println("node        " + id);
+        out.println("history     " + report.history());
+        out.println("last entry  " + lastEntry(report));
+        out.println("members     "
+                + (report.members().isEmpty() ? "unknown" : Paths.printable(String.join(", ", report.members()))));
+        out.println("files       " + report.files() + " (" + Amounts.size(report.bytes()) + ")");
+        out.println("missing     " + report.missingFiles());
+        report.missing().stream().limit(MAX_LISTED).forEach(path -> out.println("  " + path));
+        if (report.missingFiles() > MAX_LISTED) {
+            out.println("  and " + (report.missingFiles() - MAX_LISTED) + " more; --json lists the first "
+                    + report.missing().size());
+        }
+        report.warnings().forEach(warning -> out.println("Warning: " + Paths.printable(warning)));
+        out.println(report.oldLog()
+                .map(old -> id + " is the only member now, under a new history. Start it, and let the others join"
+                        + " without their Raft directories. The old log is in " + old)
+                .orElse("Nothing was changed. Choose the survivor with the highest term, then the highest index,"
+                        + " and repeat this command with --force on that node only"));
+    }
+
+    private static String lastEntry(RecoveryReport report) {
+        if (report.lastIndex() < 0) {
+            return "none";
+        }
+        return "term " + report.lastTerm() + ", index " + report.lastIndex()
+                + (report.commitIndex() < report.lastIndex()
+                        ? " (known to be committed up to " + report.commitIndex() + "; the rest takes effect too)"
+                        : "");
+    }
+}

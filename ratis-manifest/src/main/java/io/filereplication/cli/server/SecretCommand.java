@@ -1,0 +1,150 @@
+package io.filereplication.cli.server;
+
+import io.filereplication.cli.console.Streams;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.SeekableByteChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
+import java.util.Base64;
+import java.util.HexFormat;
+import java.util.Locale;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "secret",
+        description = "Makes the secret that the members share.",
+        synopsisSubcommandLabel = "COMMAND",
+        mixinStandardHelpOptions = true)
+public final class SecretCommand {
+
+    @Command(
+            name = "generate",
+            description = {
+                "Makes a new secret, as a line ID:SECRET.",
+                "Give the same file to every member. To rotate secrets without downtime: add the new line after the old one on "
+                        + "all nodes, then move it to the top on all nodes, then remove the old line. See the operations guide."
+            },
+            mixinStandardHelpOptions = true)
+    public static final class Generate implements Callable<Integer> {
+        private final Streams streams;
+
+        @Parameters(
+                arity = "0..1",
+                paramLabel = "FILE",
+                description = "A new file that only its owner can read; default: the standard output.")
+        private @Nullable Path file;
+
+        @Option(
+                names = "--id",
+                paramLabel = "ID",
+                defaultValue = "k1",
+                description =
+                        "The id of the secret. During a rotation, each secret needs its own id; default: ${DEFAULT-VALUE}.")
+        private String id = "";
+
+        @Option(
+                names = "--s3",
+                description =
+                        "Makes a key for S3 clients instead, in the format of ~/.aws/credentials. A node reads DIR/s3-keys.")
+        private boolean isForS3;
+
+        public Generate(Streams streams) {
+            this.streams = streams;
+        }
+
+        @Override
+        public Integer call() throws CommandFailure {
+            if (isForS3) {
+                return generateS3Key();
+            }
+            byte[] secret = new byte[ClusterSecrets.MIN_SECRET_BYTES];
+            new SecureRandom().nextBytes(secret);
+            try {
+                // Rejects an id that a node would reject.
+                ClusterSecrets accepted = ClusterSecrets.of(id, secret);
+                String line = id + ":" + Base64.getEncoder().encodeToString(secret) + "\n";
+                if (file == null) {
+                    streams.out().print(line);
+                    streams.requireWritten();
+                } else {
+                    write(file, line);
+                    streams.out().println(accepted + " in " + file);
+                }
+                return ExitCode.OK.number();
+            } catch (IllegalArgumentException e) {
+                throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ": choose another --id", e);
+            }
+        }
+
+        private int generateS3Key() throws CommandFailure {
+            String keyId = "FR" + randomHex(9).toUpperCase(Locale.ROOT);
+            String profile =
+                    "[default]\naws_access_key_id = " + keyId + "\naws_secret_access_key = " + randomHex(20) + "\n";
+            if (file == null) {
+                streams.out().print(profile);
+                streams.requireWritten();
+            } else {
+                createDirectoryOf(file);
+                write(file, profile);
+                streams.out().println("S3 key " + keyId + " in " + file);
+            }
+            return ExitCode.OK.number();
+        }
+
+        /** The keys belong in a node's directory, which does not exist before its first start. It is private, as the node would create it. */
+        private static void createDirectoryOf(Path file) throws CommandFailure {
+            Path directory = file.getParent();
+            try {
+                if (directory != null && !Files.isDirectory(directory)) {
+                    Files.createDirectories(
+                            directory,
+                            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+                }
+            } catch (IOException e) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "The directory " + directory + " cannot be made: name a file in another directory",
+                        e);
+            }
+        }
+
+        /** Hexadecimal, so that the text needs no quoting in a URL or a shell. */
+        private static String randomHex(int bytes) {
+            byte[] random = new byte[bytes];
+            new SecureRandom().nextBytes(random);
+            return HexFormat.of().formatHex(random);
+        }
+
+        private static void write(Path file, String line) throws CommandFailure {
+            try (SeekableByteChannel out = Files.newByteChannel(
+                    file,
+                    Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
+                    PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r--------")))) {
+                ByteBuffer bytes = ByteBuffer.wrap(line.getBytes(StandardCharsets.US_ASCII));
+                while (bytes.hasRemaining()) {
+                    out.write(bytes);
+                }
+            } catch (FileAlreadyExistsException e) {
+                throw new CommandFailure(
+                        ExitCode.USAGE, file + " exists, and a lost secret would lock nodes out: name a new file", e);
+            } catch (IOException e) {
+                throw new CommandFailure(
+                        ExitCode.FAILED, "The secret cannot be written to " + file + ": " + e.getMessage(), e);
+            }
+        }
+    }
+}

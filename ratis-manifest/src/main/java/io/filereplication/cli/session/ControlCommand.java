@@ -1,0 +1,68 @@
+package io.filereplication.cli.session;
+
+import io.filereplication.cli.console.OutputOption;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.Json;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import picocli.CommandLine.Mixin;
+
+/** Base class of the commands that a running node executes. It has the options for the node and the output. */
+public abstract class ControlCommand implements Callable<Integer> {
+    public final Streams streams;
+
+    @Mixin
+    public final NodeOption node = new NodeOption();
+
+    @Mixin
+    public final OutputOption output = new OutputOption();
+
+    /** False once it is known that the trash cannot take all that this command deletes and replaces. */
+    public boolean isUndoable = true;
+
+    public ControlCommand(Streams streams) {
+        this.streams = streams;
+    }
+
+    /** Formats the result of a change as JSON, and marks it if the command cannot be undone completely. */
+    public final String result(Map<String, Object> json) {
+        if (!isUndoable) {
+            json.put("undoable", false);
+        }
+        return Json.text(json);
+    }
+
+    /**
+     * Sends {@code request} to the node and shows the progress. {@code findings} receives each finding.
+     *
+     * @param sentence turns the final totals into a sentence for people; scripts get the totals
+     * @return the node's exit code
+     */
+    public final int run(
+            RequestProto request, Consumer<FindingProto> findings, Function<Map<String, Long>, String> sentence)
+            throws CommandFailure {
+        try (ControlClient client = node.connect();
+                Progress progress = output.progress(streams)) {
+            DoneProto done = client.run(request, reply -> {
+                switch (reply.getReplyCase()) {
+                    case FINDING -> findings.accept(reply.getFinding());
+                    case NOTICE -> streams.err().println(reply.getNotice());
+                    default -> progress.show(reply.getProgress());
+                }
+            });
+            progress.close();
+            Map<String, Long> totals = new TreeMap<>(done.getTotalsMap());
+            streams.out().println(output.json ? Json.text(totals) : sentence.apply(totals));
+            return done.getCode();
+        }
+    }
+}

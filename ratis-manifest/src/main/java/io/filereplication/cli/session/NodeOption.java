@@ -1,0 +1,65 @@
+package io.filereplication.cli.session;
+
+import io.filereplication.node.config.NodeKeys;
+import io.filereplication.node.config.NodeProperties;
+import io.filereplication.node.config.SettingText;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Place;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.PlaceProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** The option that selects a node on this machine. */
+public final class NodeOption {
+    @Mixin
+    private final DirectoryOption directory = new DirectoryOption();
+
+    @Option(
+            names = "--socket",
+            paramLabel = "FILE",
+            description = "The node's control socket; default: " + NodeKeys.SOCKET + " in DIR/"
+                    + NodeProperties.FILE_NAME + ", or else DIR/" + ControlSocket.DEFAULT_NAME + ".")
+    private @Nullable String socket;
+
+    public ControlClient connect() throws CommandFailure {
+        return ControlClient.connect(path());
+    }
+
+    /** Connects for a request that makes the node write to {@code target}. Fails if that path leads the node to another place. */
+    public ControlClient connectToWrite(Path target) throws CommandFailure {
+        PlaceProto place = Place.of(target);
+        DoneProto done;
+        try (ControlClient client = connect()) {
+            done = client.runIfKnown(RequestProto.newBuilder().setPlace(place).build(), reply -> {});
+        }
+        if (done != null && done.getTotalsOrDefault("same", 0) == 0) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The node would write " + target + " to another place, because it does not see the same "
+                            + place.getPath()
+                            + " as this command. It may run in a container or with PrivateTmp, or lack the permission."
+                            + " Nothing was done: name a directory that both see at the same path, or run the command where the node runs");
+        }
+        return connect();
+    }
+
+    private Path path() throws CommandFailure {
+        if (socket != null) {
+            return SettingText.path(Path.of(""), "--socket", socket);
+        }
+        String configured = NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME))
+                .getOrDefault(NodeKeys.SOCKET, ControlSocket.DEFAULT_NAME);
+        if (configured.isBlank()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");
+        }
+        return SettingText.path(directory.path, NodeKeys.SOCKET, configured);
+    }
+}

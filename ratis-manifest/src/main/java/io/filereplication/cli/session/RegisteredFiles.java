@@ -1,0 +1,167 @@
+package io.filereplication.cli.session;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.client.S3Files;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.InventoryPageProto;
+import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
+import io.filereplication.node.control.proto.ControlProtocol.ListProto;
+import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.status.StatusMessages;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** Looks up files and directories in a node's manifest. A directory exists while a file is below it. */
+public final class RegisteredFiles {
+    private final ControlClient client;
+    private final Streams streams;
+
+    public RegisteredFiles(ControlClient client, Streams streams) {
+        this.client = client;
+        this.streams = streams;
+    }
+
+    /**
+     * An argument that names a file or a directory.
+     *
+     * @param isDirectory true if the argument ends with '/'; otherwise the manifest decides
+     */
+    public record Name(FilePath path, boolean isDirectory) {
+        public static Name of(String typed) throws CommandFailure {
+            boolean isDirectory = typed.endsWith("/");
+            // Only one '/' is dropped, because "a/$EMPTY/" must not mean "a".
+            return new Name(Paths.file(isDirectory ? typed.substring(0, typed.length() - 1) : typed), isDirectory);
+        }
+
+        /** The beginning of the paths below this name. */
+        public String prefix() {
+            return path.value() + "/";
+        }
+
+        public String lastSegment() {
+            return path.value().substring(path.value().lastIndexOf('/') + 1);
+        }
+
+        @Override
+        public String toString() {
+            return path + (isDirectory ? "/" : "");
+        }
+    }
+
+    /** Returns true if an argument means the directory of all files. */
+    public static boolean isTop(String typed) {
+        return List.of("", "/", ".", "./").contains(typed);
+    }
+
+    /** The sentence for a directory that {@code command} takes only with -r. */
+    public static String needsRecursion(Object directory, String command) {
+        return directory + " is a directory: use '" + command + " -r'";
+    }
+
+    public static CommandFailure notFound(Name name) {
+        return new CommandFailure(
+                ExitCode.NOT_FOUND,
+                "No file or directory is registered as " + name + ": 'ls' lists the registered files");
+    }
+
+    /** Waits until the node has applied everything that is committed, so that a change misses no file. */
+    public void awaitCurrent() throws CommandFailure, IOException {
+        inventory(InventoryProto.getDefaultInstance(), file -> {});
+    }
+
+    /** The status of the node itself. */
+    public NodeStatus status() throws CommandFailure {
+        List<MemberProto> replies = new ArrayList<>();
+        client.run(
+                RequestProto.newBuilder()
+                        .setStatus(MembersProto.getDefaultInstance())
+                        .build(),
+                reply -> replies.add(reply.getMember()));
+        return StatusMessages.decodeNode(replies.get(0).getStatus());
+    }
+
+    public @Nullable FileEntry file(Name name) throws CommandFailure {
+        return name.isDirectory() ? null : file(name.path());
+    }
+
+    public @Nullable FileEntry file(FilePath path) throws CommandFailure {
+        return first(ListProto.newBuilder().setPath(ByteString.copyFrom(path.toUtf8())));
+    }
+
+    /** Returns true if {@code path} is a file or a directory. */
+    public boolean has(FilePath path) throws CommandFailure {
+        return file(path) != null || hasFilesBelow(path);
+    }
+
+    public boolean hasFilesBelow(FilePath directory) throws CommandFailure {
+        return first(ListProto.newBuilder().setPrefix(directory.value() + "/").setLimit(1)) != null;
+    }
+
+    private @Nullable FileEntry first(ListProto.Builder list) throws CommandFailure {
+        List<EntryProto> entries = new ArrayList<>();
+        client.run(
+                RequestProto.newBuilder().setList(list).build(),
+                reply -> entries.addAll(reply.getEntries().getEntriesList()));
+        return entries.isEmpty() ? null : ManifestCodec.entry(entries.get(0));
+    }
+
+    /**
+     * Passes the files below a directory to {@code each}, in path order and as they are at one current log index. {@code each} must not use this
+     * object.
+     *
+     * @return the number of files
+     */
+    public long below(String prefix, Spool.Sink<FileEntry> each) throws CommandFailure, IOException {
+        return inventory(InventoryProto.newBuilder().setPrefix(prefix).build(), file -> each.accept(file.entry()));
+    }
+
+    /** Returns the markers of the S3 folders in a directory, with its own. A bucket is no folder: only S3 deletes its marker. */
+    public List<FileEntry> folders(String prefix) throws CommandFailure, IOException {
+        List<FileEntry> markers = new ArrayList<>();
+        long unused = below(S3Files.marker(prefix), marker -> {
+            String folder = S3Files.folder(marker.path());
+            if (folder.endsWith("/") && folder.indexOf('/') < folder.length() - 1) {
+                markers.add(marker);
+            }
+        });
+        return markers;
+    }
+
+    /** Like {@link #below}, for any request. */
+    public long inventory(InventoryProto request, Spool.Sink<Registered> each) throws CommandFailure, IOException {
+        try {
+            return client.run(RequestProto.newBuilder().setInventory(request).build(), reply -> pass(reply, each))
+                    .getTotalsOrDefault("files", 0);
+        } catch (UncheckedIOException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private void pass(ReplyProto reply, Spool.Sink<Registered> each) throws CommandFailure {
+        Progress.NONE.show(reply, streams);
+        InventoryPageProto page = reply.getInventory();
+        try {
+            for (int i = 0; i < page.getEntriesCount(); i++) {
+                each.accept(new Registered(ManifestCodec.entry(page.getEntries(i)), page.getIsLacking(i)));
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(String.valueOf(e.getMessage()), e);
+        }
+    }
+}

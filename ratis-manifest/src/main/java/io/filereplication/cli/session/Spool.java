@@ -1,0 +1,242 @@
+package io.filereplication.cli.session;
+
+import io.filereplication.node.control.CommandFailure;
+import java.io.BufferedInputStream;
+import java.io.BufferedOutputStream;
+import java.io.DataInput;
+import java.io.DataInputStream;
+import java.io.DataOutput;
+import java.io.DataOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.Deque;
+import java.util.Iterator;
+import java.util.List;
+import java.util.PriorityQueue;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A list that may be larger than the heap. Whenever its items outgrow a limit, they are written to a temporary file as one run. A sorted
+ * spool sorts each run, and merges the runs when it is read. The file has no name, so a killed command leaves nothing behind. Not thread-safe.
+ */
+public final class Spool<T> implements AutoCloseable {
+    private static final long MAX_HEAP_BYTES =
+            Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
+    private static final int BUFFER_BYTES = 16 << 10;
+
+    private final Codec<T> codec;
+    private final @Nullable Comparator<T> order;
+    private final long maxHeapBytes;
+    private final List<T> inHeap = new ArrayList<>();
+    private final List<Run> runs = new ArrayList<>();
+    private @Nullable FileChannel file;
+    private long heapBytes;
+    private long size;
+
+    /** Writes and reads items. */
+    public interface Codec<T> {
+        void write(T item, DataOutput out) throws IOException;
+
+        T read(DataInput in) throws IOException;
+
+        /** Estimates the heap that {@code item} occupies. */
+        long heapBytes(T item);
+    }
+
+    /** A position in a spool. */
+    @FunctionalInterface
+    public interface Cursor<T> {
+        /** Returns the next item, or null at the end. */
+        @Nullable
+        T next() throws IOException;
+    }
+
+    /** Receives the items of a list that may be larger than the heap, one at a time. */
+    @FunctionalInterface
+    public interface Sink<T> {
+        void accept(T item) throws CommandFailure, IOException;
+    }
+
+    private record Run(long offset, int items) {}
+
+    /** The next item of the run with this number. */
+    private record Head<T>(T item, int run) {}
+
+    Spool(Codec<T> codec, @Nullable Comparator<T> order, long maxHeapBytes) {
+        this.codec = codec;
+        this.order = order;
+        this.maxHeapBytes = maxHeapBytes;
+    }
+
+    /** Returns a spool that keeps the order in which its items were added. */
+    public static <T> Spool<T> inOrder(Codec<T> codec) {
+        return new Spool<>(codec, null, MAX_HEAP_BYTES);
+    }
+
+    /** Returns a spool that sorts its items. Equal items keep their order. */
+    public static <T> Spool<T> sorted(Codec<T> codec, Comparator<T> order) {
+        return new Spool<>(codec, order, MAX_HEAP_BYTES);
+    }
+
+    public void add(T item) throws IOException {
+        inHeap.add(item);
+        size++;
+        heapBytes += codec.heapBytes(item);
+        if (heapBytes > maxHeapBytes) {
+            spill();
+        }
+    }
+
+    public long size() {
+        return size;
+    }
+
+    private void spill() throws IOException {
+        sortHeap();
+        String directory = System.getenv().getOrDefault("TMPDIR", System.getProperty("java.io.tmpdir"));
+        try {
+            if (file == null) {
+                file = FileChannel.open(
+                        Files.createTempFile(Path.of(directory), "fr-", ".list"),
+                        StandardOpenOption.READ,
+                        StandardOpenOption.WRITE,
+                        StandardOpenOption.DELETE_ON_CLOSE);
+            }
+            runs.add(new Run(file.position(), inHeap.size()));
+            DataOutputStream out =
+                    new DataOutputStream(new BufferedOutputStream(Channels.newOutputStream(file), BUFFER_BYTES));
+            for (T item : inHeap) {
+                codec.write(item, out);
+            }
+            out.flush();
+        } catch (IOException e) {
+            throw new IOException(
+                    "A list of this length needs a temporary file, which cannot be written in " + directory + " (" + e
+                            + "): name another directory with TMPDIR",
+                    e);
+        }
+        inHeap.clear();
+        heapBytes = 0;
+    }
+
+    private void sortHeap() {
+        if (order != null) {
+            inHeap.sort(order);
+        }
+    }
+
+    /** Returns a new cursor at the first item. Add no items while it is in use. */
+    public Cursor<T> read() throws IOException {
+        sortHeap();
+        Iterator<T> rest = inHeap.iterator();
+        Cursor<T> last = () -> rest.hasNext() ? rest.next() : null;
+        if (file == null) {
+            return last;
+        }
+        List<Cursor<T>> all = new ArrayList<>();
+        for (Run run : runs) {
+            all.add(new RunCursor(file, run));
+        }
+        all.add(last);
+        return order == null ? concatenate(new ArrayDeque<>(all)) : merge(all, order);
+    }
+
+    private Cursor<T> concatenate(Deque<Cursor<T>> cursors) {
+        return () -> {
+            for (; !cursors.isEmpty(); cursors.removeFirst()) {
+                T item = cursors.getFirst().next();
+                if (item != null) {
+                    return item;
+                }
+            }
+            return null;
+        };
+    }
+
+    private Cursor<T> merge(List<Cursor<T>> cursors, Comparator<T> by) throws IOException {
+        PriorityQueue<Head<T>> heads = new PriorityQueue<>(
+                Comparator.<Head<T>, T>comparing(Head::item, by).thenComparingInt(Head::run));
+        for (int run = 0; run < cursors.size(); run++) {
+            advance(cursors, run, heads);
+        }
+        return () -> {
+            Head<T> least = heads.poll();
+            if (least == null) {
+                return null;
+            }
+            advance(cursors, least.run(), heads);
+            return least.item();
+        };
+    }
+
+    private void advance(List<Cursor<T>> cursors, int run, PriorityQueue<Head<T>> heads) throws IOException {
+        T item = cursors.get(run).next();
+        if (item != null) {
+            heads.add(new Head<>(item, run));
+        }
+    }
+
+    public static void writeBytes(byte[] bytes, DataOutput out) throws IOException {
+        out.writeInt(bytes.length);
+        out.write(bytes);
+    }
+
+    public static byte[] readBytes(DataInput in) throws IOException {
+        byte[] bytes = new byte[in.readInt()];
+        in.readFully(bytes);
+        return bytes;
+    }
+
+    @Override
+    public void close() throws IOException {
+        inHeap.clear();
+        if (file != null) {
+            file.close();
+        }
+    }
+
+    /** Reads one run. All runs share the file, so each has a position of its own. */
+    private final class RunCursor extends InputStream implements Cursor<T> {
+        private final FileChannel channel;
+        private final DataInputStream in = new DataInputStream(new BufferedInputStream(this, BUFFER_BYTES));
+        private long position;
+        private int left;
+
+        RunCursor(FileChannel channel, Run run) {
+            this.channel = channel;
+            this.position = run.offset();
+            this.left = run.items();
+        }
+
+        @Override
+        public @Nullable T next() throws IOException {
+            if (left == 0) {
+                return null;
+            }
+            left--;
+            return codec.read(in);
+        }
+
+        @Override
+        public int read(byte[] target, int offset, int length) throws IOException {
+            int bytes = channel.read(ByteBuffer.wrap(target, offset, length), position);
+            position += Math.max(bytes, 0);
+            return bytes;
+        }
+
+        @Override
+        public int read() throws IOException {
+            byte[] one = new byte[1];
+            return read(one, 0, 1) < 0 ? -1 : Byte.toUnsignedInt(one[0]);
+        }
+    }
+}

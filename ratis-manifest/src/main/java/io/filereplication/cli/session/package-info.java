@@ -1,0 +1,8 @@
+/**
+ * The base of the commands that talk to a running node: the options that find the node, lookups in its manifest, and
+ * {@link io.filereplication.cli.session.Spool} for lists that are larger than the heap.
+ */
+@NullMarked
+package io.filereplication.cli.session;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,83 @@
+package io.filereplication.cli.sync;
+
+import io.filereplication.FilePath;
+import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Registered;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import org.jspecify.annotations.Nullable;
+
+/** The registered files below a prefix at one current log index. A thread receives them, so the command can walk its source meanwhile. */
+final class Inventory implements AutoCloseable {
+    /** Maximum number of paths that a request can name. */
+    static final int MAX_PATHS = 1_000;
+
+    private final ControlClient client;
+    private final Spool<Registered> files = Spool.inOrder(Registered.CODEC);
+    private final FutureTask<Boolean> receiving;
+    private final Thread thread;
+
+    /**
+     * @param paths at most {@value #MAX_PATHS} sorted paths below {@code prefix}; empty for all
+     * @param checksBytes false if {@link Registered#isLacking} is not needed
+     */
+    Inventory(ControlCommand command, String prefix, List<FilePath> paths, boolean checksBytes) throws CommandFailure {
+        InventoryProto.Builder request = InventoryProto.newBuilder().setChecksBytes(checksBytes);
+        paths.forEach(path -> request.addPaths(Operation.bytes(path)));
+        if (paths.isEmpty()) {
+            request.setPrefix(prefix);
+        }
+        client = command.node.connect();
+        receiving = new FutureTask<>(() -> receive(request.build(), command.streams));
+        thread = new Thread(receiving, "inventory");
+        thread.start();
+    }
+
+    /** Returns false if the node does not know the request. */
+    private boolean receive(InventoryProto request, Streams streams) throws CommandFailure, IOException {
+        try (client) {
+            new RegisteredFiles(client, streams).inventory(request, files::add);
+            return true;
+        } catch (CommandFailure e) {
+            if (e.code() == ExitCode.USAGE) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    /** Waits for all files, and returns them in path order. Returns null if the node's build is too old to tell them. */
+    Spool.@Nullable Cursor<Registered> await() throws CommandFailure, IOException, InterruptedException {
+        try {
+            return receiving.get() ? files.read() : null;
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof CommandFailure failure) {
+                throw failure;
+            }
+            if (e.getCause() instanceof IOException failure) {
+                throw failure;
+            }
+            throw new IllegalStateException(e.getCause());
+        }
+    }
+
+    @Override
+    public void close() throws IOException {
+        client.close();
+        try (files) {
+            thread.join();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+}

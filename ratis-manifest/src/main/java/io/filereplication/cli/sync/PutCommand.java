@@ -1,0 +1,131 @@
+package io.filereplication.cli.sync;
+
+import io.filereplication.cli.change.AttributesOption;
+import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.sync.Comparison.Action;
+import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "put",
+        description = {
+            "Copies files into the cluster and registers them in one change. Replaces files with the same paths.",
+            "When the command ends, a majority of the voters holds the files, and a majority has registered them.",
+            "With -r, files that are registered like this already are not copied, and up to 10,000 others are one change. More are put in "
+                    + "several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'sync'."
+        },
+        mixinStandardHelpOptions = true)
+public final class PutCommand extends ControlCommand {
+    @Parameters(
+            arity = "2..*",
+            paramLabel = "SOURCE... PATH",
+            hideParamSyntax = true,
+            description = {
+                "A file to copy ('-' is the standard input) and its path in the cluster, such as metrics/2026-11-22.parquet.",
+                "Or several files and a directory in the cluster, which ends with '/'. '/' alone is the top."
+            })
+    private List<String> arguments = new ArrayList<>();
+
+    @Option(
+            names = {"-r", "--recursive"},
+            description = "SOURCE is a directory. Its files get the same names below PATH: with 'put -r out sales/', "
+                    + "out/2026/a.csv becomes sales/2026/a.csv.")
+    private boolean recursive;
+
+    @Option(
+            names = "--files-from",
+            paramLabel = "LIST",
+            description =
+                    "SOURCE is a directory. Puts only its files that LIST names, in lines or separated by NUL; '-' is the standard input: "
+                            + "'cd out && find . -name \"*.csv\" | fr put --files-from - . sales/'.")
+    private @Nullable String list;
+
+    @Mixin
+    private final TreeOptions options = new TreeOptions();
+
+    @Mixin
+    private final AttributesOption attributes = new AttributesOption();
+
+    @Mixin
+    private final Commit commit = new Commit();
+
+    public PutCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, IOException, InterruptedException {
+        List<String> sources = arguments.subList(0, arguments.size() - 1);
+        String target = arguments.get(arguments.size() - 1);
+        boolean isDirectory = target.endsWith("/");
+        String below = target.equals("/") ? "" : target;
+        if (recursive || list != null) {
+            if (sources.size() > 1 || !isDirectory) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        (recursive ? "-r" : "--files-from")
+                                + " needs one directory and a path in the cluster that ends with '/', such as 'out sales/'");
+            }
+            return putTree(sources.get(0), target);
+        }
+        if (options.isAnyGiven()) {
+            throw new CommandFailure(ExitCode.USAGE, "--exclude, -L and --cache are for a directory: add -r");
+        }
+        if (sources.size() > 1 && !isDirectory) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    sources.size() + " files cannot all become " + target + ": end it with '/' to put them below it");
+        }
+        Map<String, String> all = attributes.all();
+        for (String source : sources) {
+            String path = isDirectory ? below + Path.of(source).getFileName() : target;
+            commit.add(Operation.put(source, path, all));
+        }
+        return commit.run(this);
+    }
+
+    private int putTree(String directory, String target) throws CommandFailure, IOException, InterruptedException {
+        // Scripts get an entry for each source, whether it was copied or not.
+        Comparison.Rules rules =
+                new Comparison.Rules(attributes.checked(), false, false, commit.hasCopies(), output.json);
+        try (TreeChange change = new TreeChange(this, options, directory, target, rules)) {
+            // An older node gets every file.
+            boolean unused = change.compare(list);
+            int code = change.commit(commit, false, entry -> Commit.print(entry, this));
+            long unchanged = change.comparison().count(Action.UNCHANGED);
+            if (output.json) {
+                Spool.Cursor<Step> steps = change.comparison().steps();
+                for (Step step = steps.next(); step != null; step = steps.next()) {
+                    if (step.action() == Action.UNCHANGED) {
+                        Commit.print(Objects.requireNonNull(step.entry()), this);
+                    }
+                }
+            } else if (unchanged > 0 && !output.quiet) {
+                streams.out()
+                        .println(unchanged + (unchanged == 1 ? " file was" : " files were")
+                                + " registered like this already");
+            }
+            if (change.isSourceEmpty() && !output.quiet) {
+                streams.err().println("There are no files to put");
+            }
+            change.printNotes();
+            return code;
+        }
+    }
+}

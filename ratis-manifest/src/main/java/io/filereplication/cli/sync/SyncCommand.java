@@ -1,0 +1,169 @@
+package io.filereplication.cli.sync;
+
+import io.filereplication.cli.change.AttributesOption;
+import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.sync.Comparison.Action;
+import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.StringJoiner;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "sync",
+        description = {
+            "Makes the files below a path equal to those of a directory, in one change. Copies only the files that differ.",
+            "More than 10,000 differences need several changes: data first, then logs and markers such as _SUCCESS, then deletes."
+        },
+        mixinStandardHelpOptions = true)
+public final class SyncCommand extends ControlCommand {
+    @Parameters(index = "0", paramLabel = "SOURCE", description = "A directory. A '/' at its end changes nothing.")
+    private String source = "";
+
+    @Parameters(
+            index = "1",
+            paramLabel = "PATH/",
+            description = "A directory in the cluster: with 'sync out sales/', out/a.csv becomes sales/a.csv. '.'"
+                    + " is the top.")
+    private String target = "";
+
+    @Option(names = "--delete", description = "Deletes the registered files below PATH that the source does not have.")
+    private boolean deletes;
+
+    @Option(
+            names = {"-n", "--dry-run"},
+            description = "Shows the differences, and changes nothing.")
+    private boolean isDryRun;
+
+    @Option(
+            names = {"-f", "--force"},
+            description = "Lets --delete delete everything if the source has no files. Includes --delete-emptied.")
+    private boolean isForced;
+
+    @Option(
+            names = "--delete-emptied",
+            description = "Lets --delete delete the files below a directory that the source has without files. "
+                    + "By default they stay, because it may be a volume that is not mounted.")
+    private boolean deletesEmptied;
+
+    @Mixin
+    private final TreeOptions options = new TreeOptions();
+
+    @Mixin
+    private final AttributesOption attributes = new AttributesOption();
+
+    @Mixin
+    private final Commit commit = new Commit();
+
+    public SyncCommand(Streams streams) {
+        super(streams);
+    }
+
+    @Override
+    public Integer call() throws CommandFailure, IOException, InterruptedException {
+        if (deletesEmptied && !deletes) {
+            throw new CommandFailure(ExitCode.USAGE, "--delete-emptied is for --delete: add that, or leave it out");
+        }
+        if (deletes && target.equals("/")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The target is '/', perhaps because a variable is empty, so --delete would apply to every file."
+                            + " Nothing was done: name a path, or '.' for the top directory");
+        }
+        if (deletes && Path.of(source).normalize().equals(Path.of("/"))) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The source is '" + source + "', perhaps because a variable is empty, so --delete would replace "
+                            + Paths.printable(target)
+                            + " by all files of this machine. Nothing was done: name a directory,"
+                            + " or run the command in / with the source '.'");
+        }
+        target = target.equals(".") || target.equals("./") ? "/" : target;
+        if (!target.endsWith("/")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "'" + Paths.printable(target) + "' is no directory in the cluster: end it with '/', as in 'sync out"
+                            + " sales/'");
+        }
+        Comparison.Rules rules = new Comparison.Rules(
+                attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
+        try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
+            if (!change.compare(null)) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "The node's build is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
+            }
+            long deleted = change.comparison().count(Action.DELETED, Action.UNSEEN);
+            if (change.isSourceEmpty() && deleted > 0 && !isForced) {
+                throw new CommandFailure(
+                        ExitCode.REFUSED,
+                        source + " has no files to put, so --delete would leave nothing of the " + deleted + " below "
+                                + target + ". Nothing was done: check that the source is complete and mounted, or add"
+                                + " --force");
+            }
+            int code = isDryRun ? change.preview() : change.commit(commit, true, entry -> {});
+            if (deletes && !isDryRun && code == ExitCode.OK.number()) {
+                code = change.deleteFolders();
+            }
+            if (output.json || !output.quiet || isDryRun) {
+                printSteps(change.comparison());
+                printSummary(change);
+            }
+            change.printNotes();
+            if (isDryRun) {
+                streams.requireWritten();
+            }
+            return code;
+        }
+    }
+
+    private void printSteps(Comparison comparison) throws IOException {
+        Spool.Cursor<Step> steps = comparison.steps();
+        for (Step step = steps.next(); step != null; step = steps.next()) {
+            String action = switch (step.action()) {
+                case NEW -> "new";
+                case CHANGED -> "changed";
+                case DELETED, IN_THE_WAY -> "deleted";
+                case STAYS, PROTECTED, UNSEEN -> output.json ? "stays" : "";
+                case UNCHANGED, AGAIN -> "";
+            };
+            if (!action.isEmpty()) {
+                Map<String, Object> json = new LinkedHashMap<>();
+                json.put("path", step.path().value());
+                json.put("action", action);
+                streams.out().println(output.json ? Json.text(json) : "%-8s %s".formatted(action, step.path()));
+            }
+        }
+    }
+
+    private void printSummary(TreeChange change) {
+        Comparison comparison = change.comparison();
+        Map<String, Object> totals = new LinkedHashMap<>();
+        totals.put("new", comparison.count(Action.NEW));
+        totals.put("changed", comparison.count(Action.CHANGED));
+        totals.put("unchanged", comparison.count(Action.UNCHANGED, Action.AGAIN));
+        totals.put("deleted", comparison.count(Action.DELETED, Action.IN_THE_WAY));
+        if (output.json) {
+            totals.put("stay", comparison.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
+            totals.put("hashed", change.hashedFiles());
+            totals.put("dry_run", isDryRun);
+            streams.out().println(result(totals));
+            return;
+        }
+        StringJoiner sentence = new StringJoiner(", ", "", isDryRun ? " (dry run: nothing was done)" : "");
+        totals.forEach((name, count) -> sentence.add(count + " " + name));
+        streams.out().println(sentence.toString());
+    }
+}

@@ -1,0 +1,334 @@
+package io.filereplication.cli.sync;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.change.Parts;
+import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Registered;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.sync.Comparison.Action;
+import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.cli.sync.SourceTree.Source;
+import io.filereplication.client.S3Files;
+import io.filereplication.log.Reasons;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Brings a directory into the cluster, for {@code sync} and {@code put}: first {@link #compare}, then {@link #commit}. Not thread-safe. */
+final class TreeChange implements AutoCloseable {
+    /** Nodes share the bytes of files above this size, so only for those it pays to look for a former path. */
+    private static final long LARGE_BYTES = 1 << 20;
+
+    private static final int NAMED_FILES = 10;
+
+    private final ControlCommand command;
+    private final TreeOptions options;
+    private final Comparison.Rules rules;
+    private final SourceTree tree;
+    private final DigestCache cache;
+    private final Progress progress;
+    private final SourceDigests digests;
+    private final Comparison comparison;
+    private @Nullable Inventory inventory;
+
+    /** @param target a path in the cluster that ends with a slash; the slash alone is the top */
+    TreeChange(ControlCommand command, TreeOptions options, String directory, String target, Comparison.Rules rules)
+            throws CommandFailure {
+        this.command = command;
+        this.options = options;
+        this.rules = rules;
+        tree = new SourceTree(
+                Path.of(directory), target.equals("/") ? "" : target, options.excludes(), command.streams);
+        cache = new DigestCache(options.cacheDirectory(), tree, Instant.now());
+        progress = command.output.progress(command.streams);
+        digests = new SourceDigests(tree, cache, command.node, progress);
+        comparison = new Comparison(tree, digests, rules);
+    }
+
+    /**
+     * Finds the sources and compares them with the registered files.
+     *
+     * @param list names the sources; null for all files of the directory
+     * @return false if the node's build cannot tell its files. Every source then counts as new
+     */
+    boolean compare(@Nullable String list) throws CommandFailure, IOException, InterruptedException {
+        List<FilePath> paths = new ArrayList<>();
+        if (list != null) {
+            tree.read(list);
+            if (tree.files() == 0) {
+                return true;
+            }
+            Spool.Cursor<Source> few = tree.files() <= Inventory.MAX_PATHS ? tree.sources() : () -> null;
+            for (Source source = few.next(); source != null; source = few.next()) {
+                paths.add(source.path());
+            }
+        }
+        inventory = new Inventory(command, tree.prefix(), paths, true);
+        try (progress) {
+            if (list == null) {
+                tree.walk(options.followsLinks, rules.trustsEmpty(), progress);
+            }
+            Spool.Cursor<Registered> registered = inventory.await();
+            comparison.run(registered == null ? () -> null : registered);
+            return registered != null;
+        }
+    }
+
+    Comparison comparison() {
+        return comparison;
+    }
+
+    boolean isSourceEmpty() {
+        return tree.files() == 0;
+    }
+
+    long hashedFiles() {
+        return digests.hashedFiles();
+    }
+
+    /**
+     * Makes the changes. Returns the exit code. Other writers are detected afterwards, because a condition for each unchanged file would
+     * miss new files. A lock file for the prefix would miss a put, and a prefix inside another one.
+     *
+     * @param isConditional true if the command fails when another writer has changed the files since the comparison. A change that
+     *     touches the same paths is rejected; other paths are checked afterwards, because a log entry has no condition on a prefix
+     */
+    int commit(Commit commit, boolean isConditional, Spool.Sink<FileEntry> registered)
+            throws CommandFailure, IOException, InterruptedException {
+        if (comparison.count(Action.NEW, Action.CHANGED, Action.AGAIN, Action.DELETED, Action.IN_THE_WAY) == 0) {
+            return ExitCode.OK.number();
+        }
+        try (Parts parts = tree.isList() ? Parts.inGivenOrder() : Parts.inSafeOrder()) {
+            try (progress) {
+                plan(parts, isConditional);
+            }
+            if (comparison.count(Action.DELETED, Action.IN_THE_WAY) > 0) {
+                tree.requireStillThere();
+            }
+            Spool.Sink<FileEntry> entries = entry -> {
+                cache.learn(entry.path(), entry.sha256());
+                registered.accept(entry);
+            };
+            int code = commit.runAll(parts, command, entries, finding -> {});
+            if (isConditional) {
+                requireNoOtherWriter();
+            }
+            return code;
+        }
+    }
+
+    /** See {@link Commit#preview}. */
+    int preview() throws CommandFailure, IOException {
+        try (Parts parts = Parts.inSafeOrder()) {
+            try (progress) {
+                if (comparison.count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
+                    plan(parts, true);
+                }
+            }
+            return Commit.preview(parts, command);
+        }
+    }
+
+    private void requireNoOtherWriter() throws CommandFailure, IOException, InterruptedException {
+        FilePath changed;
+        try (Inventory after = new Inventory(command, tree.prefix(), List.of(), false)) {
+            changed = comparison.changedByOthers(
+                    Objects.requireNonNull(Objects.requireNonNull(inventory).await()),
+                    Objects.requireNonNull(after.await()));
+        } catch (CommandFailure e) {
+            // The exit code of this failure would say that nothing was changed.
+            command.streams
+                    .err()
+                    .println(
+                            "The change was made, but the node no longer tells if another writer has changed other files");
+            return;
+        }
+        if (changed != null) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The change was made, but another writer has changed " + changed
+                            + " meanwhile, so the files differ from the source: run the command again, and only one at a time");
+        }
+    }
+
+    private void plan(Parts parts, boolean isConditional) throws CommandFailure, IOException {
+        FormerPaths former = new FormerPaths();
+        Spool.Cursor<Step> steps = comparison.steps();
+        for (Step step = steps.next(); step != null; step = steps.next()) {
+            former.add(step.entry());
+        }
+        steps = comparison.steps();
+        for (Step step = steps.next(); step != null; step = steps.next()) {
+            if (step.action().puts() || step.action().deletes()) {
+                Operation operation = step.action().puts() ? put(step, former) : delete(step);
+                parts.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
+            }
+        }
+    }
+
+    private Operation put(Step step, FormerPaths former) throws CommandFailure, IOException {
+        Source source = Objects.requireNonNull(step.source());
+        long sizeBytes = source.stamp().sizeBytes();
+        Sha256 sha256 =
+                step.sha256() == null && former.sizes.contains(sizeBytes) ? digests.hash(source) : step.sha256();
+        FileEntry entry = step.entry();
+        FileEntry equal = sha256 != null && entry != null && entry.hasContent(sha256, sizeBytes) ? entry : null;
+        Operation put = Operation.put(
+                tree.followsLinks() ? Operation.Kind.PUT : Operation.Kind.PUT_FOUND,
+                tree.file(step.path()).toString(),
+                sizeBytes,
+                step.path(),
+                (equal == null ? rules.attributes() : attributesBeside(equal)).asMap());
+        if (sha256 == null) {
+            return put;
+        }
+        FilePath same = equal != null ? step.path() : former.paths.get(sha256);
+        return same == null ? put : put.withContentOf(same, sha256);
+    }
+
+    /** The node would keep S3's attributes too, but they count when the operations are divided into changes. */
+    private Attributes attributesBeside(FileEntry equal) throws CommandFailure {
+        try {
+            return S3Files.keep(equal, rules.attributes());
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
+    int deleteFolders() throws CommandFailure, IOException {
+        try (Parts parts = Parts.inGivenOrder()) {
+            try (ControlClient client = command.node.connect()) {
+                RegisteredFiles files = new RegisteredFiles(client, command.streams);
+                for (FileEntry marker : files.folders(tree.prefix())) {
+                    String folder = S3Files.folder(marker.path());
+                    FilePath path = Paths.file(folder.substring(0, folder.length() - 1));
+                    // A view or a backup of all files has the marker itself.
+                    boolean isInSource = tree.prefix().isEmpty() && Files.exists(tree.file(marker.path()));
+                    if (!folder.equals(tree.prefix()) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
+                        parts.add(Operation.delete(marker.path()));
+                    }
+                }
+            }
+            return parts.size() == 0
+                    ? ExitCode.OK.number()
+                    : new Commit().runAll(parts, command, entry -> {}, finding -> {});
+        }
+    }
+
+    private boolean isGone(FilePath directory) {
+        // Patterns for directories match only the paths below them.
+        return !Files.isDirectory(tree.file(directory)) && !tree.isExcluded(FilePath.of(directory + "/_"));
+    }
+
+    private Operation delete(Step step) throws CommandFailure {
+        Path file = tree.file(step.path());
+        if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS) && hasExactName(file)) {
+            // A walk can miss a file that is renamed meanwhile.
+            throw Commit.changed(file.toString(), "it is new");
+        }
+        Operation delete = Operation.delete(step.path());
+        return step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete;
+    }
+
+    /** Returns false if the file system ignores case, and has found {@code file} under another spelling. */
+    private boolean hasExactName(Path file) {
+        for (Path each = file; each != null && !each.equals(tree.root()); each = each.getParent()) {
+            String name = String.valueOf(each.getFileName());
+            String[] found = each.resolveSibling("").toFile().list((directory, sibling) -> sibling.equals(name));
+            if (found == null || found.length == 0) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** Says on the standard error what the source does not account for, and what the cluster does not store. */
+    void printNotes() throws IOException {
+        if (!tree.isList()) {
+            name(Action.STAYS, "although the source has no such name ('sync --delete' deletes them)");
+            name(Action.PROTECTED, "because such names are excluded or left out");
+            name(
+                    Action.UNSEEN,
+                    "because the source has a directory without files there (mount the volume, remove that directory, or add --delete-emptied)");
+        }
+        if (comparison.count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
+            command.streams.err().println("Left out: the modes, owners and times of the files");
+        }
+    }
+
+    private void name(Action action, String why) throws IOException {
+        long count = comparison.count(action);
+        if (count == 0) {
+            return;
+        }
+        command.streams
+                .err()
+                .println((count == 1 ? "1 registered file stays, " : count + " registered files stay, ") + why + ":");
+        int named = 0;
+        Spool.Cursor<Step> steps = comparison.steps();
+        for (Step step = steps.next(); step != null && named < NAMED_FILES; step = steps.next()) {
+            if (step.action() == action) {
+                command.streams.err().println("  " + step.path());
+                named++;
+            }
+        }
+        if (count > named) {
+            command.streams.err().println("  and " + (count - named) + " more: 'sync --dry-run --json' lists all");
+        }
+    }
+
+    /** Saves the digests, also after a failure, so that the next command goes on from there. */
+    @Override
+    public void close() throws IOException {
+        try (Inventory received = inventory;
+                tree;
+                cache;
+                comparison) {
+            try {
+                cache.save();
+            } catch (IOException e) {
+                command.streams
+                        .err()
+                        .println("The next command will read the files again, because the cache cannot be written ("
+                                + Reasons.of(e) + "): name another directory with --cache");
+            }
+        }
+    }
+
+    /** The large registered files that a source may have been renamed from. Beyond an eighth of the heap, further files are not noted. */
+    private static final class FormerPaths {
+        final Map<Sha256, FilePath> paths = new HashMap<>();
+        final Set<Long> sizes = new HashSet<>();
+        private long freeBytes = Runtime.getRuntime().maxMemory() / 8;
+
+        void add(@Nullable FileEntry entry) {
+            if (entry != null && entry.sizeBytes() > LARGE_BYTES && freeBytes > 0) {
+                paths.put(entry.sha256(), entry.path());
+                sizes.add(entry.sizeBytes());
+                freeBytes -= 200L + entry.path().utf8Length();
+            }
+        }
+    }
+}

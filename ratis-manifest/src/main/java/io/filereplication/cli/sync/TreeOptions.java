@@ -1,0 +1,56 @@
+package io.filereplication.cli.sync;
+
+import io.filereplication.node.config.SettingText;
+import io.filereplication.node.control.CommandFailure;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** The options of the commands whose source is a directory. */
+final class TreeOptions {
+    private static final String OFF = "off";
+
+    @Option(
+            names = "--exclude",
+            paramLabel = "PATTERN",
+            description = "Neither puts nor deletes what matches, as in rsync: '*.tmp' anywhere, '/build' only at the "
+                    + "top, 'cache/' only directories; can be repeated.")
+    private List<String> excluded = new ArrayList<>();
+
+    @Option(
+            names = {"-L", "--follow-links"},
+            description = "Puts the files that links lead to. Without it, links are named and left out.")
+    boolean followsLinks;
+
+    @Option(
+            names = "--cache",
+            paramLabel = "DIRECTORY",
+            description = "Remembers the SHA-256 of each source there; default: ~/.cache/file-replication. With '" + OFF
+                    + "', every file is read.")
+    private @Nullable String cache;
+
+    boolean isAnyGiven() {
+        return !excluded.isEmpty() || followsLinks || cache != null;
+    }
+
+    Excludes excludes() throws CommandFailure {
+        return new Excludes(excluded);
+    }
+
+    /** Returns null if nothing shall be remembered, or if the user has no home directory. */
+    @Nullable
+    Path cacheDirectory() throws CommandFailure {
+        if (cache != null) {
+            return cache.equals(OFF)
+                    ? null
+                    : SettingText.path(Path.of(""), "--cache", cache).toAbsolutePath();
+        }
+        String caches = System.getenv().getOrDefault("XDG_CACHE_HOME", "");
+        if (!caches.startsWith("/")) {
+            caches = System.getenv().getOrDefault("HOME", System.getProperty("user.home", "?")) + "/.cache";
+        }
+        return caches.startsWith("/") ? Path.of(caches, "file-replication") : null;
+    }
+}

@@ -1,0 +1,10 @@
+/**
+ * Brings local files into the cluster: {@code put} and {@code sync}.
+ *
+ * <p>{@link io.filereplication.cli.sync.Comparison} reads the source beside the registered files, both in path order, and decides the step
+ * for each path.
+ */
+@NullMarked
+package io.filereplication.cli.sync;
+
+import org.jspecify.annotations.NullMarked;
