@@ -5,7 +5,9 @@ import static org.apache.ratis.conf.ConfUtils.setInt;
 import static org.apache.ratis.conf.ConfUtils.setSizeInBytes;
 import static org.apache.ratis.conf.ConfUtils.setTimeDuration;
 
+import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
+import io.filereplication.store.TrashLimits;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -15,8 +17,8 @@ import org.apache.ratis.util.TimeDuration;
 
 /**
  * The settings of file replication, as keys of {@link RaftProperties}. As in Ratis, each setting has a key, a default, a getter
- * that logs the effective value, and a setter. The plugin reads each setting once while it is built. It rejects an unreadable
- * value or a value out of range with a message that names the key.
+ * and a setter. The getter logs the effective value, and has the limits: it throws an {@link IllegalArgumentException} that names the key
+ * if the value is unreadable or out of range. The plugin reads each setting once while it is built.
  *
  * <p>The plugin also rejects values that contradict each other, and names both. These rules apply:
  *
@@ -57,7 +59,7 @@ public interface FileReplicationConfigKeys {
         int LIMIT_DEFAULT = Store.MAX_PUTS;
 
         static int limit(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.number(properties, LIMIT_KEY, LIMIT_DEFAULT, log);
+            return EffectiveValue.number(properties, LIMIT_KEY, LIMIT_DEFAULT, 1, Integer.MAX_VALUE, log);
         }
 
         static void setLimit(RaftProperties properties, int value) {
@@ -77,7 +79,7 @@ public interface FileReplicationConfigKeys {
         int WORKERS_DEFAULT = 4;
 
         static int workers(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.number(properties, WORKERS_KEY, WORKERS_DEFAULT, log);
+            return EffectiveValue.number(properties, WORKERS_KEY, WORKERS_DEFAULT, 1, 1_024, log);
         }
 
         static void setWorkers(RaftProperties properties, int value) {
@@ -108,7 +110,7 @@ public interface FileReplicationConfigKeys {
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(10, TimeUnit.MINUTES);
 
         static TimeDuration interval(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.time(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
+            return EffectiveValue.interval(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
         }
 
         static void setInterval(RaftProperties properties, TimeDuration value) {
@@ -125,7 +127,7 @@ public interface FileReplicationConfigKeys {
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(7, TimeUnit.DAYS);
 
         static TimeDuration interval(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.time(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
+            return EffectiveValue.interval(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
         }
 
         static void setInterval(RaftProperties properties, TimeDuration value) {
@@ -138,7 +140,7 @@ public interface FileReplicationConfigKeys {
         SizeInBytes RATE_DEFAULT = SizeInBytes.valueOf("20MB");
 
         static SizeInBytes rate(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.size(properties, RATE_KEY, RATE_DEFAULT, log);
+            return EffectiveValue.size(properties, RATE_KEY, RATE_DEFAULT, 1, "which stops the scrub", log);
         }
 
         static void setRate(RaftProperties properties, SizeInBytes value) {
@@ -169,7 +171,10 @@ public interface FileReplicationConfigKeys {
         OptionalLong SIZE_DEFAULT = OptionalLong.empty();
 
         static OptionalLong size(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.optionalSize(properties, SIZE_KEY, "a tenth of the disk", log);
+            // For example 10, meant as a percentage.
+            String tooSmall = "which holds no file (" + TIME_KEY + " = 0 turns the trash off)";
+            return EffectiveValue.optionalSize(
+                    properties, SIZE_KEY, "a tenth of the disk", TrashLimits.countedBytes(0), tooSmall, log);
         }
 
         static void setSize(RaftProperties properties, SizeInBytes value) {
@@ -189,7 +194,7 @@ public interface FileReplicationConfigKeys {
         int TRANSFERS_DEFAULT = 24;
 
         static int transfers(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.number(properties, TRANSFERS_KEY, TRANSFERS_DEFAULT, log);
+            return EffectiveValue.number(properties, TRANSFERS_KEY, TRANSFERS_DEFAULT, 1, ServeConfig.MAX_TRANSFERS, log);
         }
 
         static void setTransfers(RaftProperties properties, int value) {
@@ -207,7 +212,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong OUT_DEFAULT = OptionalLong.empty();
 
         static OptionalLong out(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.limit(properties, OUT_KEY, log);
+            return EffectiveValue.bandwidth(properties, OUT_KEY, log);
         }
 
         static void setOut(RaftProperties properties, SizeInBytes value) {
@@ -220,7 +225,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong OUT_PER_PEER_DEFAULT = OptionalLong.empty();
 
         static OptionalLong outPerPeer(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.limit(properties, OUT_PER_PEER_KEY, log);
+            return EffectiveValue.bandwidth(properties, OUT_PER_PEER_KEY, log);
         }
 
         static void setOutPerPeer(RaftProperties properties, SizeInBytes value) {
@@ -233,7 +238,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong IN_DEFAULT = OptionalLong.empty();
 
         static OptionalLong in(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.limit(properties, IN_KEY, log);
+            return EffectiveValue.bandwidth(properties, IN_KEY, log);
         }
 
         static void setIn(RaftProperties properties, SizeInBytes value) {
@@ -246,7 +251,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong IN_PER_PEER_DEFAULT = OptionalLong.empty();
 
         static OptionalLong inPerPeer(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.limit(properties, IN_PER_PEER_KEY, log);
+            return EffectiveValue.bandwidth(properties, IN_PER_PEER_KEY, log);
         }
 
         static void setInPerPeer(RaftProperties properties, SizeInBytes value) {

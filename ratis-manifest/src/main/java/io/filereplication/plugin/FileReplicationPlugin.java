@@ -567,7 +567,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             TlsFiles.check(installedIn, line -> LOG.warn("{}: {}", self, line));
             NativeTlsFallback.apply(installedIn);
             ReplicationSettings numbers =
-                    new ReplicationSettings(self, ofServer, line -> LOG.info("{}: {}", self, line));
+                    ReplicationSettings.read(self, ofServer, line -> LOG.info("{}: {}", self, line));
             SharedParts shared = new SharedParts(self, ofNode, clusterName, ofServer, installedIn, numbers);
             DataStreamServing serving = new DataStreamServing(
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn),

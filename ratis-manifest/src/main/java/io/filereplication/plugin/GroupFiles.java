@@ -96,7 +96,7 @@ final class GroupFiles {
         RaftMembership members = raft.members();
         Credentials credentials = new Credentials(node.secrets(), node.clusterName(), context.id(), self);
         PeerHealth health = new PeerHealth(context.scheduler());
-        FetchConfig fetching = FetchConfig.defaults().withProgressTimeout(pull.progressTimeout());
+        FetchConfig fetching = FetchConfig.defaults();
         fetcher = context.own(new AuthenticatedFetcher(
                 credentials,
                 new DataStreamTransport(

@@ -99,7 +99,7 @@ final class GroupParts implements AutoCloseable {
         this.closer = closer;
         GroupId id = RaftIds.groupId(settings.group());
         PullLatencies latencies = new PullLatencies();
-        PullerConfig pull = host.node().settings().pull(id, settings.filter(), latencies);
+        PullerConfig pull = host.node().settings().pull().of(id, settings.filter(), latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
         context = new GroupContext(host.node(), host.server(), settings, closer, threads);
         Manifest own = settings.manifest();

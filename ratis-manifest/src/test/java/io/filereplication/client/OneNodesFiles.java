@@ -21,6 +21,7 @@ import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
+import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.status.MemberTransport;
@@ -89,7 +90,7 @@ final class OneNodesFiles {
         local = Store.open(storage, host, MAX_PUTS);
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));
         PullerConfig config =
-                PullerConfig.defaults().selfNodeId(SELF).filter(filter).build();
+                new PullerConfigBuilder().selfNodeId(SELF).filter(filter).build();
         writer = new Writer(SELF, UUID.randomUUID(), log.manifest, log, time, WriterSettings.defaults());
         puller = new Puller(
                 config,

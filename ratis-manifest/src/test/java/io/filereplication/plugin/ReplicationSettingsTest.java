@@ -9,6 +9,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.client.WriterSettings;
 import io.filereplication.pull.PullTimings;
+import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
 import io.filereplication.store.TrashLimits;
@@ -32,16 +33,18 @@ class ReplicationSettingsTest {
     private static final NodeId SELF = NodeId.of("n1");
 
     private static ReplicationSettings read(RaftProperties properties) {
-        return new ReplicationSettings(SELF, properties, line -> {});
+        return ReplicationSettings.read(SELF, properties, line -> {});
     }
 
+    /** The simulation and the other tests of the core run with the core's own defaults. */
     @Test
-    void defaultsAreAccepted() {
+    void theDefaultsOfTheCoreAreThoseOfTheKeys() {
         ReplicationSettings settings = read(new RaftProperties());
 
-        assertThat(settings.pull(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE)
-                        .workers())
-                .isEqualTo(FileReplicationConfigKeys.Pull.WORKERS_DEFAULT);
+        assertThat(settings.pull().of(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE))
+                .usingRecursiveComparison()
+                .ignoringFields("group")
+                .isEqualTo(new PullerConfigBuilder().selfNodeId(SELF).build());
         assertThat(settings.serve()).isEqualTo(ServeConfig.defaults());
         assertThat(settings.incoming()).isEqualTo(settings.outgoing());
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());
@@ -102,7 +105,7 @@ class ReplicationSettingsTest {
                 .withMessageContaining("60 s: set it to at least 17477");
 
         properties.set(key, "17477");
-        read(properties);
+        var unused = read(properties);
     }
 
     @Test
@@ -120,9 +123,9 @@ class ReplicationSettingsTest {
         List<String> unset = new ArrayList<>();
         List<String> set = new ArrayList<>();
 
-        new ReplicationSettings(SELF, properties, unset::add);
+        var unused = ReplicationSettings.read(SELF, properties, unset::add);
         properties.set(key, value);
-        new ReplicationSettings(SELF, properties, set::add);
+        unused = ReplicationSettings.read(SELF, properties, set::add);
 
         assertThat(unset)
                 .filteredOn(line -> line.startsWith(key + " = "))
@@ -163,13 +166,17 @@ class ReplicationSettingsTest {
         "file.replication.pull.workers, 5000",
         "file.replication.pull.unavailable.blocks.readiness, yes",
         "file.replication.scrub.interval, 0s",
+        "file.replication.scrub.interval, 3651day",
+        "file.replication.catch-up.interval, 0s",
         "file.replication.scrub.rate, fast",
+        "file.replication.scrub.rate, 0",
         "file.replication.trash.time, long",
         "file.replication.trash.time, -1h",
         "file.replication.trash.size, 10%",
         "file.replication.trash.size, 10",
         "file.replication.trash.size, -1GB",
         "file.replication.serve.transfers, 0",
+        "file.replication.serve.transfers, 1025",
         "file.replication.bandwidth.in, much",
     })
     void aValueThatIsRejectedIsRejectedByTheNameOfItsSetting(String key, String value) {

@@ -124,7 +124,7 @@ class ServingThreadsTest {
                 "",
                 properties,
                 new Parameters(),
-                new ReplicationSettings(idle, properties, line -> {}))) {
+                ReplicationSettings.read(idle, properties, line -> {}))) {
             for (String id : List.of("second", "third")) {
                 Files.writeString(file, id + ":" + "ab".repeat(32));
                 await().atMost(30, TimeUnit.SECONDS)
@@ -204,7 +204,7 @@ class ServingThreadsTest {
                 "",
                 properties,
                 new Parameters(),
-                new ReplicationSettings(SERVER, properties, line -> {}));
+                ReplicationSettings.read(SERVER, properties, line -> {}));
     }
 
     private FileServer fileServer(SharedParts shared) {

@@ -12,6 +12,9 @@ import java.time.Duration;
  *     at most half of them
  */
 public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmallTransfers) {
+    /** The largest number of transfers of each kind. */
+    public static final int MAX_TRANSFERS = 1_024;
+
     /** Timeout for sending one message of at most 1 MiB. When it expires, the server aborts the response. */
     static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
     /** Idle time after which the server sends a {@code wait} keep-alive. Peers rely on this value. */
@@ -26,9 +29,9 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
     private static final int MIN_REFUSALS = 2 * MIN_REFUSALS_PER_PEER;
 
     public ServeConfig {
-        range("maxTransfers", maxTransfers, 1_024);
+        range("maxTransfers", maxTransfers, MAX_TRANSFERS);
         range("maxTransfersPerPeer", maxTransfersPerPeer, maxTransfers);
-        range("maxSmallTransfers", maxSmallTransfers, 1_024);
+        range("maxSmallTransfers", maxSmallTransfers, MAX_TRANSFERS);
     }
 
     /** Returns the limits for 24 transfers. */

@@ -22,6 +22,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
+import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.AnswerChannel;
@@ -114,7 +115,7 @@ final class Life {
         this.process = node.process();
         this.isSmall = world.variant().hasSmallLimits();
         this.config = world.variant()
-                .config((isSmall ? settings() : PullerConfig.defaults()).filter((path, attributes) -> node.wants(path)))
+                .config((isSmall ? settings() : new PullerConfigBuilder()).filter((path, attributes) -> node.wants(path)))
                 .selfNodeId(node.id())
                 .build();
         this.scheduler = new VirtualScheduler(kernel, process, config.threads() + (isSmall ? 0 : MANY_THREADS));
@@ -129,8 +130,8 @@ final class Life {
     }
 
     /** Small bounds and short pauses, so that every one of them is met. */
-    private static PullerConfig.Builder settings() {
-        return PullerConfig.defaults()
+    private static PullerConfigBuilder settings() {
+        return new PullerConfigBuilder()
                 .workers(2)
                 .queueSize(4)
                 .waitingSize(3)
@@ -138,7 +139,6 @@ final class Life {
                 .initialBackoff(Duration.ofMillis(500))
                 .maxBackoff(Duration.ofSeconds(4))
                 .maxFailedBackoff(Duration.ofSeconds(16))
-                .progressTimeout(Duration.ofSeconds(20))
                 .catchUpInterval(Duration.ofSeconds(60))
                 .scrubInterval(Duration.ofSeconds(90));
     }
@@ -266,7 +266,7 @@ final class Life {
                                 Duration.ofSeconds(2),
                                 Duration.ofSeconds(3),
                                 Duration.ofSeconds(3),
-                                config.progressTimeout(),
+                                Duration.ofSeconds(20),
                                 Duration.ofMinutes(1))
                         : FetchConfig.defaults(),
                 incoming,
@@ -282,7 +282,7 @@ final class Life {
                 watched.watchingPeers(real),
                 health,
                 scheduler,
-                isSmall ? HOLD_TIMEOUT : config.progressTimeout(),
+                isSmall ? HOLD_TIMEOUT : FetchConfig.defaults().progressTimeout(),
                 world.variant().relays(node),
                 NodeLog.of(node.id(), GROUP, scheduler));
         PullerPeers peers = new PullerPeers(

@@ -6,7 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.pull.Puller;
-import io.filereplication.pull.PullerConfig;
+import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.StoreHost.Wanted;
@@ -33,7 +33,7 @@ interface Variant {
         }
     };
 
-    default PullerConfig.Builder config(PullerConfig.Builder config) {
+    default PullerConfigBuilder config(PullerConfigBuilder config) {
         return config;
     }
 
