@@ -159,6 +159,16 @@ class RatisArchitectureTest {
     }
 
     @Test
+    void onlyTreesDeletesATree() {
+        noClasses()
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "deletes a tree with Ratis's FileUtils",
+                        call -> call.getName().equals("deleteFully")))
+                .check(CLASSES);
+    }
+
+    @Test
     void usesTheProtobufAndNettyThatRatisBrings() {
         noClasses()
                 .should()

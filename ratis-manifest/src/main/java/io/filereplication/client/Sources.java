@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
@@ -76,10 +77,7 @@ final class Sources {
     private void copy(FileEntry part, ByteBuffer buffer, PutFile file, Consumer<ByteBuffer> hash)
             throws IOException, StorageException, InterruptedException {
         try (OpenFile in = open(part)) {
-            for (long at = 0; in.read(buffer.clear(), at) >= 0; at += buffer.limit()) {
-                hash.accept(buffer.flip().duplicate());
-                file.write(buffer);
-            }
+            FileHasher.read(in::read, Long.MAX_VALUE, buffer, hash, file::write);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.manifest;
 
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import java.io.File;
 import java.io.IOException;
@@ -25,7 +26,6 @@ import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.SnapshotRetentionPolicy;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
-import org.apache.ratis.util.FileUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -127,7 +127,7 @@ final class SnapshotFiles implements StateMachineStorage {
         }
         for (Path each : left) {
             log.get().info(LOG, "deletes {}, which an interrupted installation left", each);
-            FileUtils.deleteFully(each);
+            Trees.delete(each);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.recovery;
 
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.manifest.RaftDirectory;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
@@ -13,7 +14,6 @@ import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.function.CheckedConsumer;
 
 /**
@@ -65,7 +65,7 @@ final class LogReplacement {
     /** Deletes the staged files unless they are committed. Otherwise a later loss of {@code raft-meta} would look like their commit. */
     void discard() throws IOException {
         if (hasStagedFiles() && !isUnfinished()) {
-            FileUtils.deleteFully(staged);
+            Trees.delete(staged);
             DurableFiles.LOCAL.sync(current);
         }
     }
@@ -92,7 +92,7 @@ final class LogReplacement {
     /** Writes the new log beside the old one, and commits. */
     void commit(RaftPeer self, TermIndex at, boolean trustsFiles, CheckedConsumer<OutputStream, IOException> snapshot)
             throws IOException {
-        FileUtils.deleteFully(staged);
+        Trees.delete(staged);
         Path snapshots = Files.createDirectories(staged.resolve(SNAPSHOTS));
         Path oldCurrent = Files.createDirectories(aside(at.getIndex()).resolve(CURRENT));
         write(snapshots.resolve("snapshot." + at.getTerm() + "_" + at.getIndex()), snapshot);
@@ -134,7 +134,7 @@ final class LogReplacement {
             move(staged.resolve(CONFIGURATION), current.resolve(CONFIGURATION));
         }
         move(staged.resolve(META), current.resolve(META));
-        FileUtils.deleteFully(staged);
+        Trees.delete(staged);
     }
 
     private void moveOldLog(Path aside) throws IOException {

@@ -2,6 +2,7 @@ package io.filereplication.shipping;
 
 import io.filereplication.SnapshotId;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore;
 import java.io.IOException;
@@ -11,8 +12,6 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -92,7 +91,7 @@ final class Installation {
     static Installation open(RaftStorage storage, SnapshotDirectories home, NodeLog log) throws IOException {
         if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
             // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
-            deleteAll(home.own());
+            Trees.delete(home.own());
         }
         Files.createDirectories(home.own());
         Path recorded = home.own().resolve(DIRECTORIES);
@@ -132,11 +131,11 @@ final class Installation {
     /** Deletes the store, which must be closed, and everything else that can be fetched again. */
     private void deleteWork() throws IOException {
         if (!directory.equals(markers)) {
-            deleteAll(directories.work());
+            Trees.delete(directories.work());
             return;
         }
         for (String name : SnapshotStore.NAMES) {
-            deleteAll(directories.work().resolve(name));
+            Trees.delete(directories.work().resolve(name));
         }
         discardReplaced();
         deleteDiscarded();
@@ -334,24 +333,8 @@ final class Installation {
     synchronized void deleteDiscarded() throws IOException {
         try (DirectoryStream<Path> discarded = Files.newDirectoryStream(directory, DISCARDED + "*")) {
             for (Path each : discarded) {
-                deleteAll(each);
+                Trees.delete(each);
             }
-        }
-    }
-
-    /** Deletes a directory with all files, if it exists. */
-    private static void deleteAll(Path top) throws IOException {
-        if (!Files.exists(top)) {
-            return;
-        }
-        List<Path> all = new ArrayList<>();
-        try (Stream<Path> files = Files.walk(top)) {
-            files.forEach(all::add);
-        }
-        // A directory comes before its files.
-        Collections.reverse(all);
-        for (Path file : all) {
-            Files.delete(file);
         }
     }
 

@@ -4,6 +4,7 @@ import io.filereplication.Checkpoints;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.CheckpointSource;
 import io.filereplication.snapshot.SnapshotDownload;
@@ -32,7 +33,6 @@ import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -139,7 +139,7 @@ public final class OnDemandGroup {
     /** Deletes the files of an installed checkpoint that the application has left. */
     private void deleteRest() {
         try {
-            FileUtils.deleteFully(home.files());
+            Trees.delete(home.files());
         } catch (IOException e) {
             log.failure(LOG, "cannot delete the rest of an installed checkpoint: {}", e.toString());
         }

@@ -13,6 +13,7 @@ import java.security.MessageDigest;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 
 /**
@@ -50,6 +51,50 @@ public final class FileHasher {
         return Sha256.of(digest.digest());
     }
 
+    /** An open file. */
+    @FunctionalInterface
+    public interface Input<E extends Exception> {
+        /** Like {@link Disk.Reader#read}. */
+        int read(ByteBuffer target, long position) throws StorageException, E;
+    }
+
+    /** Receives each piece of a file after it was hashed, to copy or to count it. Throws to end the hashing. */
+    @FunctionalInterface
+    public interface Output<E extends Exception> {
+        void write(ByteBuffer piece) throws StorageException, E;
+    }
+
+    /** Passes a file to {@code digest} and {@code out} in pieces, up to its end or {@code maxBytes}. Overwrites {@code buffer}. */
+    public static <E extends Exception> void read(
+            Input<E> in, long maxBytes, ByteBuffer buffer, Consumer<ByteBuffer> digest, Output<E> out)
+            throws StorageException, E {
+        long position = 0;
+        while (position < maxBytes
+                && in.read(buffer.clear().limit((int) Math.min(buffer.capacity(), maxBytes - position)), position)
+                        >= 0) {
+            position += buffer.flip().remaining();
+            digest.accept(buffer.duplicate());
+            out.write(buffer);
+        }
+    }
+
+    /** Returns {@code in} as an input that ends the hashing when the thread is interrupted. {@code name} is used in errors. */
+    public static Input<InterruptedException> interruptible(String name, Disk.Reader in) {
+        return (target, position) -> {
+            try {
+                if (!Thread.interrupted()) {
+                    return in.read(target, position);
+                }
+            } catch (StorageException e) {
+                if (e.kind() != StorageException.Kind.INTERRUPTED) {
+                    throw e;
+                }
+                boolean unused = Thread.interrupted();
+            }
+            throw new InterruptedException("Hashing " + name + " was interrupted");
+        };
+    }
+
     /** The digests of a file, and its attributes when it was hashed. */
     public record Hashed(FileStamp stamp, PrefixDigests digests) {}
 
@@ -69,25 +114,9 @@ public final class FileHasher {
         ByteBuffer buffer = ByteBuffer.allocate(
                 (int) Math.max(1, Math.min(READ_BYTES, in.stamp().sizeBytes())));
         long began = scheduler.nanoTime();
-        while (hasher.position() <= in.stamp().sizeBytes()) {
-            if (Thread.interrupted()) {
-                throw new InterruptedException("Hashing " + name + " was interrupted");
-            }
-            int read;
-            try {
-                read = in.read(buffer.clear(), hasher.position());
-            } catch (StorageException e) {
-                if (e.kind() == StorageException.Kind.INTERRUPTED) {
-                    boolean unused = Thread.interrupted();
-                    throw new InterruptedException("Hashing " + name + " was interrupted");
-                }
-                throw e;
-            }
-            if (read < 0) {
-                break;
-            }
-            hasher.update(buffer.flip());
-            progress.accept(read);
+        // One more byte reveals a file that has grown.
+        read(interruptible(name, in), in.stamp().sizeBytes() + 1, buffer, hasher::update, piece -> {
+            progress.accept(piece.remaining());
             if (bytesPerSecond > 0) {
                 double due = (double) hasher.position() / bytesPerSecond * TimeUnit.SECONDS.toNanos(1);
                 long early = (long) due - (scheduler.nanoTime() - began);
@@ -95,7 +124,7 @@ public final class FileHasher {
                     scheduler.sleep(Duration.ofNanos(early));
                 }
             }
-        }
+        });
         return new Hashed(in.stamp(), hasher.digests());
     }
 }

@@ -6,24 +6,22 @@ import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -105,7 +103,7 @@ public final class CheckpointSource implements SnapshotSource {
 
     /** Deletes an incomplete checkpoint of an earlier process, and from now on the snapshots that nobody needs. Call it before serving. */
     public void start() throws IOException {
-        deleteDirectory();
+        Trees.delete(directory);
         sweepLater();
     }
 
@@ -163,7 +161,7 @@ public final class CheckpointSource implements SnapshotSource {
                 addCheckpoint(least);
                 isOffered = true;
             } finally {
-                deleteDirectory(); // The store has its own links.
+                Trees.delete(directory); // The store has its own links.
             }
         } catch (IOException | StorageException | RuntimeException e) {
             if (!Thread.currentThread().isInterrupted()) {
@@ -181,7 +179,7 @@ public final class CheckpointSource implements SnapshotSource {
 
     private void addCheckpoint(long least) throws IOException, StorageException, InterruptedException {
         String history = database.history();
-        deleteDirectory();
+        Trees.delete(directory);
         Files.createDirectories(directory);
         SnapshotId id = database.write(directory);
         if (id.index() < least) {
@@ -196,31 +194,14 @@ public final class CheckpointSource implements SnapshotSource {
 
     private List<OwnFile> files() throws IOException {
         List<OwnFile> files = new ArrayList<>();
-        for (Path path : walk()) {
-            if (Files.isRegularFile(path, LinkOption.NOFOLLOW_LINKS)) {
-                files.add(new OwnFile(directory.relativize(path).toString(), path, null));
-            } else if (!Files.isDirectory(path, LinkOption.NOFOLLOW_LINKS)) {
+        Trees.Visitor add = path -> {
+            if (!Files.isRegularFile(path, LinkOption.NOFOLLOW_LINKS)) {
                 throw new IOException(path + " is not a regular file: copy it, or use a hard link");
             }
-        }
+            files.add(new OwnFile(directory.relativize(path).toString(), path, null));
+        };
+        Trees.walk(directory, add, below -> {});
         return files;
-    }
-
-    /** Everything in the directory, each directory after its files. */
-    private List<Path> walk() throws IOException {
-        try (Stream<Path> all = Files.walk(directory)) {
-            return all.sorted(Comparator.reverseOrder()).toList();
-        } catch (UncheckedIOException e) {
-            throw e.getCause();
-        }
-    }
-
-    private void deleteDirectory() throws IOException {
-        if (Files.exists(directory)) {
-            for (Path path : walk()) {
-                Files.delete(path);
-            }
-        }
     }
 
     private void sweepLater() {

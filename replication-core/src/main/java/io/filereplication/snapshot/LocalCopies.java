@@ -4,6 +4,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.PartialFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -107,17 +108,17 @@ final class LocalCopies {
         PrefixHasher hasher = new PrefixHasher();
         ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(PrefixDigests.CHUNK_BYTES, file.sizeBytes()));
         try (FileChannel in = FileChannel.open(file.path())) {
-            for (long left = file.sizeBytes(); left > 0; left = file.sizeBytes() - hasher.position()) {
-                if (isCancelled.getAsBoolean()
-                        || in.read(buffer.clear().limit((int) Math.min(buffer.capacity(), left))) < 0) {
-                    throw new IOException("The download was cancelled, or the file was truncated");
+            FileHasher.read(in::read, file.sizeBytes(), buffer, hasher::update, piece -> {
+                if (isCancelled.getAsBoolean()) {
+                    throw new IOException("The download was cancelled");
                 }
-                buffer.flip();
                 if (copy != null) {
-                    copy.append(buffer.duplicate());
+                    copy.append(piece);
                 }
-                hasher.update(buffer);
-            }
+            });
+        }
+        if (hasher.position() < file.sizeBytes()) {
+            throw new IOException("The file was truncated");
         }
         return hasher;
     }

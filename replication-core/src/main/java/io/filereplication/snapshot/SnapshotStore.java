@@ -10,6 +10,7 @@ import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
@@ -432,14 +433,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 throw new StorageException(
                         StorageException.Kind.CHANGED, "the link to " + own + " was replaced while it was checked");
             }
-            long position = 0;
-            for (int read = 0; read >= 0; read = in.read(buffer.clear(), position)) {
-                if (Thread.interrupted()) {
-                    throw new InterruptedException("Hashing " + own + " was interrupted");
-                }
-                digest.update(buffer.array(), 0, read);
-                position += read;
-            }
+            FileHasher.read(
+                    FileHasher.interruptible(own.toString(), in), Long.MAX_VALUE, buffer, digest::update, piece -> {});
         }
         String found = HexFormat.of().formatHex(digest.digest());
         if (!found.equalsIgnoreCase(expected)) {
@@ -691,6 +686,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         early = files.pin();
     }
 
+    /** Does not use {@code Trees}, because the store reaches its files only through {@link Disk}, which the crash tests replace. */
     private void deleteTree(String name) throws StorageException {
         Seen seen = disk.stat(name);
         if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {

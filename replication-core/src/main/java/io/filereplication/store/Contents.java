@@ -363,10 +363,10 @@ final class Contents {
         try (Disk.Reader in = open(path);
                 Disk.Writer out = parts.writeback().write(place)) {
             PrefixHasher copied = new PrefixHasher();
-            ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
-            while (in != null && in.read(buffer.clear(), out.length()) >= 0) {
-                copied.update(buffer.flip().duplicate());
-                out.write(buffer, out.length());
+            if (in != null) {
+                ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
+                FileHasher.read(
+                        in::read, Long.MAX_VALUE, buffer, copied::update, piece -> out.write(piece, out.length()));
             }
             if (!copied.digests().whole().equals(content)) {
                 throw new StorageException(

@@ -553,6 +553,7 @@ final class Reuse {
             }
         }
 
+        /** Does not use {@code FileHasher}, because one chunk may have bytes of several parts, and a failed read is not a failed write. */
         private boolean copy(Disk.Reader in, long sizeBytes) throws StorageException {
             for (long at = 0; at < sizeBytes; ) {
                 ByteBuffer piece = buffer.slice().limit((int) Math.min(buffer.remaining(), sizeBytes - at));

@@ -7,6 +7,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.Trees;
 import io.filereplication.node.backup.BackupCheck.Found;
 import io.filereplication.node.backup.Backups.State;
@@ -358,16 +359,12 @@ public final class BackupWriter {
         // CREATE_NEW, because a disk that ignores the case of letters has one name for two paths.
         try (OpenFile in = source.open(entry);
                 FileChannel out = FileChannel.open(file, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
-            long position = 0;
-            while (position < entry.sizeBytes() && in.read(buffer.clear(), position) > 0) {
-                int read = buffer.flip().remaining();
-                position += read;
-                digest.update(buffer.duplicate());
-                while (buffer.hasRemaining()) {
-                    int unused = out.write(buffer);
+            FileHasher.read(in::read, entry.sizeBytes() + 1, buffer, digest::update, piece -> {
+                advance(piece.remaining());
+                while (piece.hasRemaining()) {
+                    int unused = out.write(piece);
                 }
-                advance(read);
-            }
+            });
             isIntact = Sha256.of(digest.digest()).equals(entry.sha256());
             out.force(true);
         }
