@@ -123,7 +123,7 @@ final class FileChangeTest {
 
         FileChange change = put(put(node.files.change(), FilePath.of("d/z"), "3"), C, "1+2");
         List<FileEntry> entries = commit(change.delete(A).delete(B)).join();
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(entries).extracting(FileEntry::path).containsExactly(FilePath.of("d/z"), C);
         assertThat(heard).containsExactly(entries + " instead of " + List.of(one, two));
@@ -136,7 +136,7 @@ final class FileChangeTest {
     void nothingIsRegisteredOrPublishedBeforeTheCommit() throws Exception {
         try (FileChange change = node.files.change()) {
             put(put(change, A, "1"), B, "2");
-            node.time.pass(Duration.ofMinutes(1));
+            node.time.advance(Duration.ofMinutes(1));
             assertThat(node.kept()).hasSize(2);
             assertPublished(Map.of());
             assertThat(node.log.manifest.count()).isZero();
@@ -222,7 +222,7 @@ final class FileChangeTest {
 
         CompletableFuture<List<FileEntry>> done =
                 commit(put(node.files.change(), below, "2").delete(A));
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(done.join()).extracting(FileEntry::path).containsExactly(below);
         assertPublished(Map.of(below, "2"));
@@ -232,12 +232,12 @@ final class FileChangeTest {
     void nothingIsRegisteredBeforeAMajorityHoldsTheBytes() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isNotDone();
         assertThat(node.log.leader.get(A)).isNull();
 
         node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 4));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isCompleted();
     }
 
@@ -268,11 +268,11 @@ final class FileChangeTest {
                 commit(put(node.files.change(), A, "rows").copies(1)).join().get(0);
 
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isNotDone();
 
         node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 4));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isCompletedWithValue(List.of(first));
     }
 
@@ -283,12 +283,12 @@ final class FileChangeTest {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
         node.log.write(OTHER, new Change(1, List.of(new Change.Delete(A, null)), List.of(), ByteString.EMPTY));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isNotDone();
         assertThat(node.log.leader.get(A)).isNull();
 
         node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 4));
-        node.time.pass(Duration.ofSeconds(3));
+        node.time.advance(Duration.ofSeconds(3));
         assertThat(done).isCompleted();
     }
 
@@ -314,12 +314,12 @@ final class FileChangeTest {
     void aChangeWithoutAnAnswerIsPublishedWholeWhenTheLogTakesIt() throws Exception {
         node.log.otherwise = Fate.LOST;
         CompletableFuture<List<FileEntry>> done = commit(put(put(node.files.change(), A, "1"), B, "2"));
-        node.time.pass(CALL);
+        node.time.advance(CALL);
         assertThat(catchThrowable(done::join)).hasCauseInstanceOf(OutcomeUnknownException.class);
         assertThat(node.kept()).hasSize(2);
 
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertPublished(Map.of(A, "1", B, "2"));
         assertThat(node.kept()).isEmpty();
@@ -334,7 +334,7 @@ final class FileChangeTest {
         node.log.write(OTHER, new Change(1, List.of(delete), List.of(), ByteString.EMPTY));
 
         node.log.installSnapshot();
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(done.join()).extracting(FileEntry::path).containsExactly(A, B);
         assertThat(done.join().get(0).sizeBytes()).isEqualTo(1);

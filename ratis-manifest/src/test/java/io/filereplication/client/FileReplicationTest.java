@@ -160,15 +160,15 @@ final class FileReplicationTest {
     void aReadThatTheLogDoesNotTakeIsReportedUntilTheLogWorks() {
         node.log.otherwise = Fate.LOST;
         var unused = node.files.awaitCurrent();
-        node.time.pass(Duration.ofSeconds(9));
+        node.time.advance(Duration.ofSeconds(9));
         assertThat(node.health.problem()).isEmpty();
 
-        node.time.pass(Duration.ofSeconds(51));
+        node.time.advance(Duration.ofSeconds(51));
         assertThat(node.health.problem().orElseThrow())
                 .startsWith("Writes fail: the log has taken no entry of this node for 60 s");
 
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
         assertThat(node.health.problem()).isEmpty();
     }
 
@@ -178,7 +178,7 @@ final class FileReplicationTest {
         node.startPulling();
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write .filereplication/partial"));
         assertThat(put(A, BYTES)).isCompletedExceptionally();
-        node.time.pass(Duration.ofSeconds(10));
+        node.time.advance(Duration.ofSeconds(10));
         assertThat(node.health.problem()).as("after one failure").isEmpty();
         assertThat(put(A, BYTES)).isCompletedExceptionally();
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> false);
@@ -187,7 +187,7 @@ final class FileReplicationTest {
         if (succeeds) {
             put(A, BYTES).join();
         } else {
-            node.time.pass(Duration.ofSeconds(30));
+            node.time.advance(Duration.ofSeconds(30));
         }
 
         assertThat(node.health.problem()).isEmpty();
@@ -248,7 +248,7 @@ final class FileReplicationTest {
         }
         node.startPulling();
 
-        node.time.pass(Duration.ofMinutes(10));
+        node.time.advance(Duration.ofMinutes(10));
 
         assertThat(node.kept()).isEmpty();
     }
@@ -302,14 +302,14 @@ final class FileReplicationTest {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
-        node.time.pass(CALL);
+        node.time.advance(CALL);
         CompletableFuture<Boolean> later = ((OutcomeUnknownException) failure(done)).later();
-        node.time.pass(Duration.ofHours(2));
+        node.time.advance(Duration.ofHours(2));
         assertThat(later).isNotDone();
         assertThat(node.kept()).hasSize(1);
 
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertThat(later.join()).isTrue();
         assertThat(node.published(A)).isEqualTo(BYTES);
@@ -321,12 +321,12 @@ final class FileReplicationTest {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
-        node.time.pass(CALL);
+        node.time.advance(CALL);
         CompletableFuture<Boolean> later = ((OutcomeUnknownException) failure(done)).later();
 
         node.log.fates.add(Fate.REFUSED);
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertThat(later.join()).isFalse();
         assertThat(node.files.get(A)).isNull();
@@ -339,12 +339,12 @@ final class FileReplicationTest {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
-        node.time.pass(CALL);
+        node.time.advance(CALL);
         CompletableFuture<Boolean> later = ((OutcomeUnknownException) failure(done)).later();
         node.log.endRound(NodeId.of("n2"));
 
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofSeconds(10));
+        node.time.advance(Duration.ofSeconds(10));
 
         assertThat(later.join()).isFalse();
         assertThat(node.files.get(A)).isNull();
@@ -386,7 +386,7 @@ final class FileReplicationTest {
         assertThat(node.kept()).hasSize(1);
 
         node.startPulling();
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(node.kept()).isEmpty();
     }
@@ -409,7 +409,7 @@ final class FileReplicationTest {
 
         registerElsewhere(A, "newer");
         node.publishesNothing(false);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(done.join().sizeBytes()).isEqualTo(BYTES.length);
         node.collect();
@@ -436,7 +436,7 @@ final class FileReplicationTest {
             }
         };
         CompletableFuture<FileEntry> blocker = put(FilePath.of("c"), BYTES);
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(calls)
                 .hasSize(3)
@@ -453,12 +453,12 @@ final class FileReplicationTest {
     void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
         CompletableFuture<FileEntry> done = put(A, BYTES);
         registerElsewhere(A, "newer");
-        node.time.full = true;
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.setFull(true);
+        node.time.advance(Duration.ofSeconds(1));
         assertThat(done).isNotDone();
 
-        node.time.full = false;
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.setFull(false);
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(done).isCompleted();
     }
@@ -511,12 +511,12 @@ final class FileReplicationTest {
         };
         assertThat(delete(A).join()).isTrue();
         assertThat(node.published(A)).isNull();
-        node.time.pass(Duration.ofDays(3));
+        node.time.advance(Duration.ofDays(3));
         OutcomeUnknownException unknown = (OutcomeUnknownException) failure(registered.get(0));
         assertThat(node.storage.list(".filereplication/kept")).hasSize(1);
 
         node.log.otherwise = Fate.ANSWERED;
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
 
         assertThat(unknown.later().join()).isTrue();
         assertThat(node.published(A)).isEqualTo(BYTES);
@@ -534,7 +534,7 @@ final class FileReplicationTest {
         node.others.put(NodeId.of("n2"), HoldAnswer.held(Long.MAX_VALUE, BYTES.length));
 
         CompletableFuture<FileEntry> done = node.files.registerAsync(A, Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(2));
+        node.time.advance(Duration.ofSeconds(2));
 
         assertThat(done.join().originNodeId()).isEqualTo(NodeId.of("n2"));
     }
@@ -617,7 +617,7 @@ final class FileReplicationTest {
         node.log.meanwhile = () -> registerElsewhere(FilePath.of("tree/8"), "of another node");
 
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertThat(done.join()).isEqualTo(new TreeResult(28, 2, 0, Map.of()));
         assertThat(node.files.list("tree/", null, 100)).hasSize(30);
@@ -643,7 +643,7 @@ final class FileReplicationTest {
         int steps = node.storage.steps().size();
 
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(done.join()).isEqualTo(new TreeResult(20, 0, 0, Map.of()));
         assertThat(heard).hasSize(20).containsOnly(1);
@@ -663,7 +663,7 @@ final class FileReplicationTest {
         node.storage.failReads(step -> step.contains("tree/3"));
 
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(done.join().registered()).isEqualTo(19);
         assertThat(done.join().failures()).containsOnlyKeys(FilePath.of("tree/3"));
@@ -677,7 +677,7 @@ final class FileReplicationTest {
         placeTree(5 * OneNodesFiles.MAX_PUTS);
 
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertThat(done.join()).isEqualTo(new TreeResult(5 * OneNodesFiles.MAX_PUTS, 0, 0, Map.of()));
     }
@@ -711,17 +711,17 @@ final class FileReplicationTest {
         for (int i = 0; i < 20; i++) {
             tree.file(FilePath.of("f" + i), TreeRegistration.BATCH_BYTES / 2);
         }
-        node.time.full = true;
+        node.time.setFull(true);
         tree.begin();
-        node.time.full = false;
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.setFull(false);
+        node.time.advance(Duration.ofSeconds(1));
         while (!asked.isEmpty()) {
-            node.time.full = true;
+            node.time.setFull(true);
             List<CompletableFuture<FileEntry>> now = List.copyOf(asked);
             asked.clear();
             now.forEach(answer -> answer.completeExceptionally(new StorageException("expected by the test")));
-            node.time.full = false;
-            node.time.pass(Duration.ofSeconds(1));
+            node.time.setFull(false);
+            node.time.advance(Duration.ofSeconds(1));
         }
 
         assertThat(tree.done().join().failed()).isEqualTo(20);
@@ -754,11 +754,11 @@ final class FileReplicationTest {
     void registeringAFileThatIsDeletedMeanwhileEnds() throws Exception {
         node.storage.place(A, BYTES);
         CompletableFuture<FileEntry> done = node.files.registerAsync(A, Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(2));
+        node.time.advance(Duration.ofSeconds(2));
         assertThat(done).as("nothing is published before the puller starts").isNotDone();
 
         CompletableFuture<Boolean> deleted = node.files.deleteAsync(A);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(deleted.join()).isTrue();
         assertThat(done.join().path()).isEqualTo(A);
@@ -772,7 +772,7 @@ final class FileReplicationTest {
         node.time.runReady();
 
         registerElsewhere(A, "newer");
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
 
         assertThat(done.join().sizeBytes()).isEqualTo(BYTES.length);
     }
@@ -904,7 +904,7 @@ final class FileReplicationTest {
         node.publishesNothing(true);
         CompletableFuture<FileEntry> put = put(A, BYTES);
         CompletableFuture<Boolean> deleted = node.files.deleteAsync(A);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
         node.publishesNothing(false);
         node.collect();
 

@@ -27,6 +27,7 @@ import io.filereplication.pull.PullerPeers;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import java.time.Duration;
@@ -56,7 +57,7 @@ final class OneNodesFiles {
     /** Advances by one second at each call. Far ahead of the modification times in {@link MemoryDisk}. */
     private static final InstantSource CLOCK = () -> Instant.ofEpochSecond(SECONDS.getAndIncrement());
 
-    final VirtualScheduler time = new VirtualScheduler();
+    final ManualScheduler time = new ManualScheduler();
     private final Random tokens = new Random(1);
     final FakeLog log;
     final MemoryDisk storage;
@@ -183,7 +184,7 @@ final class OneNodesFiles {
     /** Compares the manifest with the disk, and deletes bytes that are no longer needed. */
     void collect() {
         puller.runCatchUp();
-        time.pass(Duration.ofMinutes(1));
+        time.advance(Duration.ofMinutes(1));
     }
 
     void close() {

@@ -8,6 +8,7 @@ import io.filereplication.NodeId;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.TermReport;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,7 +22,7 @@ import org.junit.jupiter.api.Test;
 
 /** This node is the follower {@code a} of three voters. */
 class ReadBarrierTest implements MemberTransport {
-    private final VirtualScheduler time = new VirtualScheduler();
+    private final ManualScheduler time = new ManualScheduler();
     private final Map<String, CompletableFuture<ByteString>> requests = new HashMap<>();
     private final List<CompletableFuture<Void>> entries = new ArrayList<>();
     private TermReport own = new TermReport(NodeId.of("a"), HISTORY, 1, null);
@@ -67,11 +68,11 @@ class ReadBarrierTest implements MemberTransport {
     void aReadWaitsUntilTheLeadersIndexIsAppliedAndWritesNoEntry() {
         CompletableFuture<Void> read = read();
         leads("b", 11);
-        time.pass(Duration.ofMillis(100));
+        time.advance(Duration.ofMillis(100));
         assertThat(read).isNotDone();
 
         applied = 11;
-        time.pass(Duration.ofMillis(10));
+        time.advance(Duration.ofMillis(10));
 
         assertThat(read).isCompleted();
         assertThat(entries).isEmpty();
@@ -103,7 +104,7 @@ class ReadBarrierTest implements MemberTransport {
 
         CompletableFuture<Void> read = read();
         assertThat(requests).containsOnlyKeys("b");
-        time.pass(ReadBarrier.WIDEN_AFTER);
+        time.advance(ReadBarrier.WIDEN_AFTER);
         leads("c", 10);
 
         assertThat(read).isCompleted();
@@ -122,7 +123,7 @@ class ReadBarrierTest implements MemberTransport {
         var unused = read();
         assertThat(entries).hasSize(2);
         assertThat(requests).isEmpty();
-        time.pass(ReadBarrier.TIMEOUT);
+        time.advance(ReadBarrier.TIMEOUT);
         unused = read();
         assertThat(requests).containsOnlyKeys("b", "c");
     }
@@ -130,7 +131,7 @@ class ReadBarrierTest implements MemberTransport {
     @Test
     void withoutAQuorumAllCallersFailLikeTheLogEntry() {
         List<CompletableFuture<Void>> reads = List.of(read(), read());
-        time.pass(ReadBarrier.TIMEOUT);
+        time.advance(ReadBarrier.TIMEOUT);
         entries.get(0).completeExceptionally(new IOException("no leader"));
 
         assertThat(reads).allMatch(CompletableFuture::isCompletedExceptionally);
@@ -140,7 +141,7 @@ class ReadBarrierTest implements MemberTransport {
     void aNodeThatDoesNotReachTheIndexUsesTheLog() {
         CompletableFuture<Void> read = read();
         leads("b", 11);
-        time.pass(ReadBarrier.TIMEOUT.multipliedBy(2));
+        time.advance(ReadBarrier.TIMEOUT.multipliedBy(2));
 
         assertThat(read).isNotDone();
         assertThat(entries).hasSize(1);

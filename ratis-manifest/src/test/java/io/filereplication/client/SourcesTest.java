@@ -49,7 +49,7 @@ final class SourcesTest {
         node = new OneNodesFiles((path, attributes) -> !path.equals(EXCLUDED));
         node.startPulling();
         node.log.open(OTHER);
-        node.time.whileAsleep = node.time::pass;
+        node.time.whileAsleep(node.time::advance);
     }
 
     @AfterEach
@@ -119,7 +119,7 @@ final class SourcesTest {
                             Attributes.NONE)
                     .commitAsync();
         }
-        node.time.pass(Duration.ofSeconds(2));
+        node.time.advance(Duration.ofSeconds(2));
 
         assertThat(done).isDone();
         if (hasThird) {
@@ -134,12 +134,12 @@ final class SourcesTest {
     void aMoveWaitsForTheEntryAndTheBytesOfItsSource() throws Exception {
         node.log.isBehind = true;
         FileEntry source = register(SOURCE);
-        node.time.whileAsleep = pause -> {
+        node.time.whileAsleep(pause -> {
             node.storage.place(SOURCE, ROWS.getBytes(UTF_8));
             node.log.isBehind = false;
             node.log.catchUp();
-            node.time.whileAsleep = node.time::pass;
-        };
+            node.time.whileAsleep(node.time::advance);
+        });
 
         try (FileChange change = node.files.change()) {
             assertCommits(change.move(source, TARGET), ROWS);
@@ -170,7 +170,7 @@ final class SourcesTest {
         }
 
         node.storage.failWhen(StorageException.Kind.FAILED, step -> false);
-        node.time.pass(Duration.ofMinutes(1));
+        node.time.advance(Duration.ofMinutes(1));
         assertThat(node.published(TARGET)).isEqualTo(large);
         assertThat(node.storage.stat(TARGET.value()).stamp().inode())
                 .isNotEqualTo(node.storage.stat(SOURCE.value()).stamp().inode());

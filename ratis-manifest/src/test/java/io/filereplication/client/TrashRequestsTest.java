@@ -41,11 +41,11 @@ final class TrashRequestsTest {
     @BeforeEach
     void open() throws Exception {
         node = new OneNodesFiles();
-        node.time.whileAsleep = node.time::pass;
+        node.time.whileAsleep(node.time::advance);
         node.startPulling();
         member = node.trash(SECRET, Map.of());
         var unused = node.files.putAsync(LEAKED, Files.writeString(outside.resolve("a"), "text"), Attributes.NONE);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
     }
 
     @AfterEach
@@ -57,7 +57,7 @@ final class TrashRequestsTest {
         Change change = new Change(
                 node.log.leader.round(), List.of(new Change.Delete(LEAKED, null)), List.of(), ByteString.EMPTY);
         node.log.write(NodeId.of("n2"), change);
-        node.time.pass(Duration.ofSeconds(1));
+        node.time.advance(Duration.ofSeconds(1));
     }
 
     private EmptyTrashProto request(long token) {
@@ -89,13 +89,13 @@ final class TrashRequestsTest {
         long due = node.time.nanoTime() + Duration.ofSeconds(2).toNanos();
         Runnable repeat = () -> token[0] =
                 send(request.toBuilder().setToken(token[0]).build(), SECRET).getToken();
-        node.time.whileAsleep = pause -> {
+        node.time.whileAsleep(pause -> {
             repeat.run();
             if (node.time.nanoTime() - due >= 0) {
                 meanwhile.run();
             }
-            node.time.pass(pause);
-        };
+            node.time.advance(pause);
+        });
         repeat.run();
         node.time.runReady();
         return send(request, SECRET);
@@ -143,11 +143,11 @@ final class TrashRequestsTest {
     @Test
     void aDelayedRequestDeletesNothing() {
         EmptyTrashProto delayed = request(send(request(0), SECRET).getToken());
-        node.time.pass(TrashRequests.LEASE);
+        node.time.advance(TrashRequests.LEASE);
         delete();
 
         var unused = send(delayed, SECRET);
-        node.time.pass(Duration.ofSeconds(5));
+        node.time.advance(Duration.ofSeconds(5));
 
         assertThat(send(delayed, SECRET).getReason()).contains("too late");
         assertThat(node.files.versions("")).hasSize(1);
@@ -191,7 +191,7 @@ final class TrashRequestsTest {
         TrashRequests.Call call = node.trash(SECRET, others).begin("", current, () -> false);
         List<EmptiedTrash> results = call.poll();
         for (int polls = 0; results == null && polls < 1_000; polls++) {
-            node.time.pass(TrashRequests.POLL);
+            node.time.advance(TrashRequests.POLL);
             results = call.poll();
         }
         return Objects.requireNonNull(results);

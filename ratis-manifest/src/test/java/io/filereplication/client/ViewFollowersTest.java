@@ -15,6 +15,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.ManualScheduler;
 import java.io.File;
 import java.io.IOException;
 import java.net.URL;
@@ -46,7 +47,7 @@ class ViewFollowersTest {
     @TempDir
     Path directory;
 
-    private final VirtualScheduler time = new VirtualScheduler();
+    private final ManualScheduler time = new ManualScheduler();
     private final ViewFollowers followers =
             new ViewFollowers(time::execute, time, ViewFollowersTest::create, NodeLog.of(SELF, null, time));
 
@@ -104,7 +105,7 @@ class ViewFollowersTest {
     private void change() {
         index++;
         announce("sales/a");
-        time.pass(Duration.ofSeconds(2));
+        time.advance(Duration.ofSeconds(2));
     }
 
     private long shown() throws Exception {
@@ -122,9 +123,9 @@ class ViewFollowersTest {
 
     @Test
     void anIdleFollowerDoesNothing() {
-        time.pass(LONG);
+        time.advance(LONG);
         announce("stock/a");
-        time.pass(LONG);
+        time.advance(LONG);
 
         assertThat(passes).isOne();
         assertThat(time.timers()).isZero();
@@ -138,7 +139,7 @@ class ViewFollowersTest {
             announce("sales/a");
             time.runReady();
         }
-        time.pass(LONG);
+        time.advance(LONG);
 
         assertThat(shown()).isEqualTo(index);
         assertThat(passes).isEqualTo(2);
@@ -147,10 +148,10 @@ class ViewFollowersTest {
 
     @Test
     void anInstalledSnapshotGetsAView() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         index = 90;
         followers.replaced();
-        time.pass(LONG);
+        time.advance(LONG);
 
         assertThat(shown()).isEqualTo(90);
     }
@@ -158,7 +159,7 @@ class ViewFollowersTest {
     @Test
     void withoutAViewTheReaderLearnsTheObstacle() {
         failure = new StorageException(StorageException.Kind.BUSY, "This node has not reached a leader");
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThatThrownBy(() -> views.acquire(Duration.ofMillis(1)))
                 .hasMessage("There is no view of 'sales/' yet. This node has not reached a leader")
@@ -166,7 +167,7 @@ class ViewFollowersTest {
                         StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.BUSY));
 
         failure = new StorageException(StorageException.Kind.NO_LINKS, "Another file system");
-        time.pass(Duration.ofSeconds(2));
+        time.advance(Duration.ofSeconds(2));
         assertThatThrownBy(() -> views.acquire(Duration.ofSeconds(20))).hasMessageContaining("Another file system");
 
         followers.nodeClosed();
@@ -175,16 +176,16 @@ class ViewFollowersTest {
 
     @Test
     void theLastViewServesDuringAFailureAndTheNewestOneFollows() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         failure = new StorageException(StorageException.Kind.NO_ROOM, "The disk is full");
         change();
         change();
-        time.pass(Duration.ofSeconds(100));
+        time.advance(Duration.ofSeconds(100));
         assertThat(shown()).isOne();
         assertThat(passes).isBetween(50, 130);
 
         failure = null;
-        time.pass(LONG);
+        time.advance(LONG);
 
         assertThat(shown()).isEqualTo(3);
         assertThat(time.timers()).isZero();
@@ -192,7 +193,7 @@ class ViewFollowersTest {
 
     @Test
     void anEmptyViewDoesNotHideThatNoFileCanBeLinked() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         failure = new StorageException(StorageException.Kind.NO_LINKS, "Another file system");
         change();
 
@@ -201,7 +202,7 @@ class ViewFollowersTest {
                         StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.NO_LINKS));
 
         failure = null;
-        time.pass(LONG);
+        time.advance(LONG);
         assertThat(shown()).isEqualTo(index);
     }
 
@@ -218,7 +219,7 @@ class ViewFollowersTest {
 
     @Test
     void theLastViewOutlivesTheNode() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         Lease old = views.acquire(Duration.ZERO);
         change();
         followers.nodeClosed();
@@ -234,7 +235,7 @@ class ViewFollowersTest {
 
     @Test
     void closingALeaseTwiceDoesNotReleaseAnotherReader() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         Lease one = views.acquire(Duration.ZERO);
         try (Lease two = views.acquire(Duration.ZERO)) {
             one.close();
@@ -247,7 +248,7 @@ class ViewFollowersTest {
 
     @Test
     void forgottenLeasesDoNotFillTheDisk() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         List<Lease> leases = new ArrayList<>();
         for (int i = 0; i < FollowedViews.MAX_VIEWS + 5; i++) {
             leases.add(views.acquire(Duration.ZERO));
@@ -256,7 +257,7 @@ class ViewFollowersTest {
         assertThat(viewsOnDisk()).isEqualTo(FollowedViews.MAX_VIEWS);
 
         leases.forEach(Lease::close);
-        time.pass(LONG);
+        time.advance(LONG);
         assertThat(shown()).isEqualTo(index);
         assertThat(viewsOnDisk()).isOne();
     }
@@ -272,14 +273,14 @@ class ViewFollowersTest {
                 throw new IllegalStateException("a bug of the application");
             }
         });
-        time.pass(LONG);
+        time.advance(LONG);
         assertThat(told).containsExactly(1L, 3L);
 
         index++;
         announce("sales/a");
         assertThat(time.runOne()).as("the pass, but not its callback").isTrue();
         views.close();
-        time.pass(LONG);
+        time.advance(LONG);
         assertThat(told).hasSize(2);
     }
 
@@ -292,7 +293,7 @@ class ViewFollowersTest {
 
     @Test
     void onlyTheViewsOfKilledProcessesAreDeleted(@TempDir Path elsewhere) throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         Path killed = leftover("followed-" + UUID.randomUUID());
         Path precious = Files.writeString(elsewhere.resolve("precious"), "rows");
         Files.createSymbolicLink(killed.resolve("view-3/link"), elsewhere);
@@ -320,7 +321,7 @@ class ViewFollowersTest {
     @Test
     @EnabledOnOs(OS.LINUX)
     void aSecondCopyOfTheLibraryInThisProcessReleasesNoLock() throws Exception {
-        time.pass(LONG);
+        time.advance(LONG);
         List<URL> classPath = new ArrayList<>();
         for (String entry : System.getProperty("java.class.path").split(File.pathSeparator, -1)) {
             classPath.add(Path.of(entry).toUri().toURL());

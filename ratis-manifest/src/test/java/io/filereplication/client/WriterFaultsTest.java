@@ -16,6 +16,7 @@ import io.filereplication.client.FakeLog.Fate;
 import io.filereplication.client.Writer.Pending;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -53,7 +54,7 @@ final class WriterFaultsTest {
 
     private static final class Run {
         private final Random random;
-        private final VirtualScheduler time = new VirtualScheduler();
+        private final ManualScheduler time = new ManualScheduler();
         private final FakeLog log = new FakeLog();
         private final Writer writer = new Writer(
                 SELF,
@@ -71,7 +72,7 @@ final class WriterFaultsTest {
 
         Run(int seed) {
             random = new Random(seed);
-            time.chooser = random::nextInt;
+            time.chooseWith(random::nextInt);
             log.leader.addListener(new ManifestListener() {
                 @Override
                 public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
@@ -104,7 +105,7 @@ final class WriterFaultsTest {
             while (log.delayed() > 0) {
                 log.deliver();
             }
-            time.pass(Duration.ofMinutes(2));
+            time.advance(Duration.ofMinutes(2));
             check();
         }
 
@@ -130,7 +131,7 @@ final class WriterFaultsTest {
                         skipped = true;
                     }
                 }
-                default -> time.pass(Duration.ofMillis(random.nextInt(10) == 0 ? 40_000 : random.nextInt(1_500)));
+                default -> time.advance(Duration.ofMillis(random.nextInt(10) == 0 ? 40_000 : random.nextInt(1_500)));
             }
             for (int tasks = random.nextInt(4); tasks > 0 && time.runOne(); tasks--) {}
         }
@@ -149,7 +150,7 @@ final class WriterFaultsTest {
         private void submitMeanwhile() {
             try {
                 submit();
-                time.pass(Duration.ofMillis(random.nextInt(5) == 0 ? 31_000 : 10));
+                time.advance(Duration.ofMillis(random.nextInt(5) == 0 ? 31_000 : 10));
                 read();
             } catch (InterruptedException e) {
                 throw new AssertionError(e);

@@ -20,6 +20,7 @@ import io.filereplication.manifest.Change.Expected;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
+import io.filereplication.time.ManualScheduler;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
@@ -43,7 +44,7 @@ final class WriterTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final WriterSettings SETTINGS = new WriterSettings(100, 64 * 1024, 16 * 1024, TIMEOUT);
 
-    private final VirtualScheduler time = new VirtualScheduler();
+    private final ManualScheduler time = new ManualScheduler();
     private final FakeLog log = new FakeLog();
     private final Writer writer = new Writer(SELF, new UUID(1, 1), log.manifest, log, time, SETTINGS);
 
@@ -119,7 +120,7 @@ final class WriterTest {
     private void assertIdle() {
         assertThat(writer.pendingOperations()).isZero();
         assertThat(writer.numbers().inFlight()).isZero();
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
         assertThat(time.timers()).isZero();
     }
 
@@ -191,7 +192,7 @@ final class WriterTest {
         Pending put = submit(put("a"));
         log.meanwhile =
                 () -> assertThat(submit(change(List.of("a"))).response()).isNotDone();
-        time.pass(Duration.ofSeconds(5));
+        time.advance(Duration.ofSeconds(5));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertThat(log.manifest.get(path("a"))).isNull();
@@ -232,7 +233,7 @@ final class WriterTest {
         open();
         log.fates.addAll(List.of(Fate.LOST, Fate.LOST, Fate.LOST));
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertThat(log.proposals).hasSize(4).containsOnly(log.proposals.get(0));
@@ -257,7 +258,7 @@ final class WriterTest {
         open();
         log.fates.add(Fate.DELAYED);
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         Pending deleted = submit(change(List.of("a")));
         log.meanwhile = log::deliver;
@@ -291,7 +292,7 @@ final class WriterTest {
         Pending put = submit(put("a"));
         time.runReady();
         log.meanwhile = () -> log.meanwhile = log::deliver;
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertThat(log.manifest.get(path("a"))).isNotNull();
@@ -303,7 +304,7 @@ final class WriterTest {
         open();
         log.fates.addAll(List.of(Fate.DELAYED, Fate.REFUSED));
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         assertRefused(put, Reason.INVALID);
 
         log.deliver();
@@ -316,12 +317,12 @@ final class WriterTest {
         open();
         log.otherwise = Fate.REFUSED;
         Pending put = submit(put("a"));
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
 
         assertThat(later(put)).isNotDone();
         assertThat(log.proposals).hasSizeLessThan(20);
         log.otherwise = Fate.ANSWERED;
-        time.pass(Duration.ofSeconds(5));
+        time.advance(Duration.ofSeconds(5));
         assertThat(failure(later(put))).isInstanceOf(ChangeRefusedException.class);
     }
 
@@ -331,7 +332,7 @@ final class WriterTest {
         open();
         log.fates.addAll(List.of(Fate.LEADER_STOPPED, Fate.LEADER_STOPPED));
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
     }
@@ -343,7 +344,7 @@ final class WriterTest {
             throw new OutOfMemoryError("unable to create native thread, on purpose");
         };
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
     }
@@ -356,10 +357,10 @@ final class WriterTest {
         Pending put = submit(put("a"));
         log.meanwhile = () -> {
             assertThat(writer.numbers().inFlight()).isEqualTo(1);
-            time.pass(Duration.ofMillis(15));
-            log.meanwhile = () -> time.pass(Duration.ofMillis(10));
+            time.advance(Duration.ofMillis(15));
+            log.meanwhile = () -> time.advance(Duration.ofMillis(10));
         };
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertThat(writer.numbers().proposals()).isEqualTo(before + 2);
@@ -375,22 +376,22 @@ final class WriterTest {
         open();
         log.otherwise = Fate.LOST;
         Pending inFlight = submit(put("a"));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         Pending waiting = submit(put("b"));
-        time.pass(TIMEOUT.minusMillis(1_001));
+        time.advance(TIMEOUT.minusMillis(1_001));
         assertThat(inFlight.response()).isNotDone();
-        time.pass(Duration.ofMillis(1));
+        time.advance(Duration.ofMillis(1));
         CompletableFuture<ChangeResult> later = later(inFlight);
         assertThat(waiting.response()).isNotDone();
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         assertRefused(waiting, Reason.NOT_SENT);
         assertThat(failure(waiting.response())).hasMessageContaining("Check that the group has a leader");
         assertThat(later).isNotDone();
 
-        time.pass(Duration.ofHours(1));
+        time.advance(Duration.ofHours(1));
         assertThat(log.proposals.size()).as("proposals in an hour").isBetween(720, 740);
         log.otherwise = Fate.ANSWERED;
-        time.pass(Duration.ofSeconds(5));
+        time.advance(Duration.ofSeconds(5));
 
         assertThat(later.join().outcome()).isEqualTo(Outcome.DONE);
         assertThat(log.manifest.get(path("a"))).isNotNull();
@@ -406,7 +407,7 @@ final class WriterTest {
         AtomicReference<Pending> waiting = new AtomicReference<>();
         log.meanwhile = () -> {
             waiting.set(submit(put("b")));
-            time.pass(TIMEOUT.plusSeconds(1));
+            time.advance(TIMEOUT.plusSeconds(1));
             assertRefused(waiting.get(), Reason.NOT_SENT);
             assertThat(later(inFlight)).isNotDone();
         };
@@ -420,13 +421,13 @@ final class WriterTest {
     void anAnswerIsGivenLaterWhenNoWorkerHasRoomForIt() {
         open();
         Pending first = submit(put("a"));
-        log.meanwhile = () -> time.full = true;
-        time.pass(Duration.ofSeconds(1));
+        log.meanwhile = () -> time.setFull(true);
+        time.advance(Duration.ofSeconds(1));
         assertThat(first.response()).isNotDone();
 
         Pending second = submit(put("b"));
-        time.full = false;
-        time.pass(Duration.ofSeconds(1));
+        time.setFull(false);
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(outcome(first)).isEqualTo(Outcome.DONE);
         assertThat(outcome(second)).isEqualTo(Outcome.DONE);
@@ -483,7 +484,7 @@ final class WriterTest {
         open();
         log.isBehind = true;
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(20));
+        time.advance(Duration.ofSeconds(20));
         assertThat(log.leader.get(path("a"))).isNotNull();
         assertThat(put.response()).isNotDone();
         assertThat(log.proposals)
@@ -505,7 +506,7 @@ final class WriterTest {
         log.write(OTHER, put("last"));
         writer.start();
         Pending early = submit(put("early"));
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
         assertThat(writer.opened()).isNotDone();
 
         log.isBehind = false;
@@ -523,12 +524,12 @@ final class WriterTest {
         log.isBehind = true;
         log.open(SELF);
         writer.start();
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
         assertThat(log.leader.session(SELF).process()).isNotEqualTo(new UUID(1, 1));
 
         log.isBehind = false;
         log.catchUp();
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
 
         assertThat(log.leader.session(SELF).process()).isEqualTo(new UUID(1, 1));
         assertThat(writer.opened()).isCompleted();
@@ -602,7 +603,7 @@ final class WriterTest {
         open();
         log.otherwise = Fate.LOST;
         CompletableFuture<Void> call = awaitCurrent();
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
 
         assertThat(failure(call)).isInstanceOf(OutcomeUnknownException.class);
     }
@@ -664,7 +665,7 @@ final class WriterTest {
         assertThat(log.proposals).as("an idle node does not open a session").isEmpty();
 
         Pending put = submit(put("a"));
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertThat(writer.replaced()).isNotDone();
@@ -679,7 +680,7 @@ final class WriterTest {
         Pending next = submit(change(List.of("a")));
         time.runReady();
         log.openThousandOthers();
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
         log.deliver();
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
@@ -693,13 +694,13 @@ final class WriterTest {
     void aLateCopyOfTheOpeningDoesNotStopTheWriter() {
         log.fates.add(Fate.DELAYED);
         writer.start();
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         log.fates.addAll(List.of(Fate.LOST, Fate.LOST));
         Pending put = submit(put("a"));
         time.runReady();
         log.openThousandOthers();
         log.deliver();
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
 
         assertThat(outcome(put)).isEqualTo(Outcome.DONE);
         assertIdle();
@@ -716,7 +717,7 @@ final class WriterTest {
         log.installSnapshot();
         log.isBehind = false;
         Pending next = submit(put("b"));
-        time.pass(Duration.ofSeconds(3));
+        time.advance(Duration.ofSeconds(3));
 
         assertThat(later(put)).isNotDone();
         assertThat(outcome(next)).isEqualTo(Outcome.DONE);
@@ -732,7 +733,7 @@ final class WriterTest {
             waiting.set(submit(put("b")));
             log.open(SELF);
         };
-        time.pass(Duration.ofMinutes(1));
+        time.advance(Duration.ofMinutes(1));
 
         assertThat(writer.replaced()).isCompleted();
         assertThat(later(inFlight)).isNotDone();
@@ -755,7 +756,7 @@ final class WriterTest {
         Waiter waiter = new Waiter(put("more"));
         assertThat(writer.pendingOperations()).isEqualTo(100);
 
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         waiter.thread.join();
         time.runReady();
 
@@ -772,7 +773,7 @@ final class WriterTest {
         }
         Waiter waiter = new Waiter(largePut(5));
 
-        time.pass(Duration.ofSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         waiter.thread.join();
         time.runReady();
 
@@ -800,7 +801,7 @@ final class WriterTest {
         Waiter waiter = new Waiter(change(List.of(), manyPuts(100)));
 
         // The entry in flight still counts against the limit, because it may still be committed.
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
         waiter.thread.join();
 
         assertRefused(waiter.pending.get(), Reason.NOT_SENT);
@@ -844,12 +845,12 @@ final class WriterTest {
         log.otherwise = Fate.LOST;
         fill();
         Waiter waiter = new Waiter(change(List.of(), manyPuts(2)));
-        time.pass(TIMEOUT.minusSeconds(1));
-        time.pass(Duration.ofSeconds(1));
+        time.advance(TIMEOUT.minusSeconds(1));
+        time.advance(Duration.ofSeconds(1));
         waiter.thread.join();
         Pending next = submit(put("next"));
 
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
 
         assertThat(waiter.pending.get().response()).isCompletedExceptionally();
         assertRefused(next, Reason.NOT_SENT);
@@ -912,7 +913,7 @@ final class WriterTest {
 
         log.isBehind = false;
         log.catchUp();
-        time.pass(Duration.ofMinutes(1));
+        time.advance(Duration.ofMinutes(1));
 
         assertThat(log.proposals).hasSize(1);
         assertIdle();
@@ -921,7 +922,7 @@ final class WriterTest {
     @Test
     void aWriterThatWasNeverStartedRefusesItsCallsInTimeAndCloses() {
         Pending early = submit(put("a"));
-        time.pass(TIMEOUT);
+        time.advance(TIMEOUT);
         assertRefused(early, Reason.NOT_SENT);
         Pending waiting = submit(put("b"));
         writer.close();
@@ -942,7 +943,7 @@ final class WriterTest {
             interrupted.set(Thread.interrupted());
         };
         log.otherwise = Fate.LOST;
-        time.pass(Duration.ofMinutes(1));
+        time.advance(Duration.ofMinutes(1));
 
         assertThat(interrupted.get()).isTrue();
         assertThat(later(put)).isNotDone();

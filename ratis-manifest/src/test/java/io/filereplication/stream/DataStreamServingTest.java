@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.Unproven;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -33,7 +33,7 @@ class DataStreamServingTest {
     private static final RaftGroupId SERVED = RaftGroupId.valueOf(ServingNode.GROUP.value());
     private static final DataStreamApi OTHERS = (message, stream) -> 0;
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final ServingNode node =
             new ServingNode(NodeId.of("n1"), Set.of(NodeId.of("n1")), ServeConfig.defaults(), scheduler);
     private final Stream stream = new Stream();

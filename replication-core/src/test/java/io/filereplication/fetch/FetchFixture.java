@@ -8,9 +8,9 @@ import io.filereplication.loopback.MemoryPartialFile;
 import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.Credentials;
 import java.util.List;
 import java.util.Random;
@@ -23,7 +23,7 @@ abstract class FetchFixture {
     static final NodeId ME = NodeId.of("n1");
     static final NodeId PEER = NodeId.of("n2");
 
-    final SteppedScheduler scheduler = new SteppedScheduler();
+    final ManualScheduler scheduler = new ManualScheduler();
     final MemoryTransport network = new MemoryTransport(scheduler);
     final ServingNode peer = new ServingNode(PEER, Set.of(ME, PEER), ServeConfig.defaults(), scheduler);
     final BandwidthLimits<NodeId> incoming = new BandwidthLimits<>(scheduler);

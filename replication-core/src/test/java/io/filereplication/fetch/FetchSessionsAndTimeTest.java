@@ -9,8 +9,8 @@ import io.filereplication.loopback.MemoryPartialFile;
 import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
@@ -373,9 +373,9 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     /** Nodes never compare their clocks, so a wrong clock stops nothing. */
     @Test
     void peersADayApartExchangeFiles() throws InterruptedException {
-        SteppedScheduler tomorrow = new SteppedScheduler();
+        ManualScheduler tomorrow = new ManualScheduler();
         tomorrow.advance(Duration.ofDays(1));
-        for (SteppedScheduler theirs : List.of(tomorrow, new SteppedScheduler())) {
+        for (ManualScheduler theirs : List.of(tomorrow, new ManualScheduler())) {
             ServingNode other = new ServingNode(PEER, Set.of(ME, PEER), ServeConfig.defaults(), theirs);
             network.connect(PEER, (request, out) -> other.server().serve(request, out));
             for (int i = 0; i < 3; i++) {

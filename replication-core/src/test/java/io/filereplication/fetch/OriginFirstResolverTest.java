@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.loopback.SteppedScheduler;
+import io.filereplication.time.ManualScheduler;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -16,7 +16,7 @@ class OriginFirstResolverTest {
     private static final NodeId ORIGIN = NodeId.of("n2");
     private static final FilePath PATH = FilePath.of("a/b");
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final PeerHealth health = new PeerHealth(scheduler);
     private final Set<NodeId> members =
             new HashSet<>(Set.of(SELF, ORIGIN, NodeId.of("n3"), NodeId.of("n4"), NodeId.of("n5")));

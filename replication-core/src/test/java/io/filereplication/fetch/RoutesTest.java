@@ -11,7 +11,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.fetch.Races.Leg;
 import io.filereplication.fetch.Races.Probe;
-import io.filereplication.loopback.SteppedScheduler;
+import io.filereplication.time.ManualScheduler;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -40,7 +40,7 @@ final class RoutesTest {
         }
     };
 
-    private final SteppedScheduler time = new SteppedScheduler();
+    private final ManualScheduler time = new ManualScheduler();
     private final PeerHealth health = new PeerHealth(time);
     private final Routes routes = routesOf("n5");
     private final FileEntry file = putBy("n1");

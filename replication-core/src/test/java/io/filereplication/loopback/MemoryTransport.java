@@ -5,6 +5,7 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.serve.AnswerChannel;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -22,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * Hooks can change, drop, repeat or delay packets. The network counts packets and answers that are not closed.
  */
 public final class MemoryTransport implements PeerTransport {
-    private final SteppedScheduler scheduler;
+    private final ManualScheduler scheduler;
     private final Map<NodeId, Service> services = new ConcurrentHashMap<>();
     private UnaryOperator<byte[]> onRequest = UnaryOperator.identity();
     private UnaryOperator<List<Sent>> onAnswer = UnaryOperator.identity();
@@ -32,7 +33,7 @@ public final class MemoryTransport implements PeerTransport {
     private final AtomicInteger rejected = new AtomicInteger();
     private volatile boolean closed;
 
-    public MemoryTransport(SteppedScheduler scheduler) {
+    public MemoryTransport(ManualScheduler scheduler) {
         this.scheduler = scheduler;
     }
 

@@ -11,6 +11,7 @@ import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import java.util.ArrayList;
@@ -35,12 +36,12 @@ public final class ServingNode {
     public boolean wants = true;
 
     public final BandwidthLimits<NodeId> outgoing;
-    private final SteppedScheduler scheduler;
+    private final ManualScheduler scheduler;
     public final ServeCapacity capacity;
     private LocalFiles served = files.files();
     private FileServer server;
 
-    public ServingNode(NodeId id, Set<NodeId> members, ServeConfig config, SteppedScheduler scheduler) {
+    public ServingNode(NodeId id, Set<NodeId> members, ServeConfig config, ManualScheduler scheduler) {
         this.id = id;
         this.members.addAll(members);
         this.scheduler = scheduler;

@@ -14,9 +14,9 @@ import io.filereplication.StorageException.Kind;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.store.PendingFile;
 import io.filereplication.testing.WatchedStore;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.PacketReader;
@@ -48,7 +48,7 @@ class FileServerTest {
     private static final NodeId SERVER = NodeId.of("n2");
     private static final ServeConfig CONFIG = new ServeConfig(3, 2, 2);
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final ServingNode node =
             new ServingNode(SERVER, Set.of(CLIENT, SERVER, NodeId.of("n3")), CONFIG, scheduler);
     private final Random random = new Random(3);
@@ -611,7 +611,7 @@ class FileServerTest {
     @Test
     void anAnswerIsWatchedFurtherWhenNoWorkerHasRoomOnce() throws Exception {
         node.files.onRead((path, position) -> {
-            scheduler.refuseNext();
+            scheduler.refuseAfter(0);
             scheduler.advance(Duration.ofMillis(3_500));
         });
 

@@ -7,7 +7,7 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
@@ -38,7 +38,7 @@ class ServeCapacityTest {
 
     private static final List<ResponseMessage> BUSY = List.of(new ResponseMessage.AllRejected(RefusalCode.BUSY));
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER, OTHER), CONFIG, scheduler);
     private final Random random = new Random(3);
     private final FileEntry large = node.hold("large", 5, SampleFiles.content(1, 3 * MIB));

@@ -12,12 +12,12 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -38,7 +38,7 @@ final class SnapshotTransferTest {
     private static final NodeId ME = NodeId.of("n1");
     private static final SnapshotId ID = new SnapshotId(3, 120);
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final MemoryTransport network = new MemoryTransport(scheduler);
     private final byte[] large = SampleFiles.content(1, 20_000_000);
     private final List<Member> members = new ArrayList<>();

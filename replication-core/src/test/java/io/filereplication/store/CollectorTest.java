@@ -308,8 +308,8 @@ final class CollectorTest {
         deletedLongAgo();
         store.collect();
         store.collect();
-        assertThat(fixture.scheduler.later).as("one request").hasSize(1);
-        fixture.scheduler.runLater();
+        assertThat(fixture.scheduler.timers()).as("one request").isOne();
+        fixture.scheduler.fireTimers();
         assertThat(fixture.endedRounds).containsExactly(2L);
         assertThat(isKept()).isFalse();
     }

@@ -16,19 +16,15 @@ import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Whole;
 import io.filereplication.testing.MapManifest;
-import io.filereplication.time.Scheduler;
+import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
-import org.jspecify.annotations.Nullable;
 
 /** Shared by the tests of the store: a manifest, a clock that stands still, entries and their bytes. */
 public final class StoreFixture {
@@ -37,7 +33,7 @@ public final class StoreFixture {
     static final NodeId OTHER = NodeId.of("other");
 
     public final MapManifest manifest = new MapManifest();
-    final StillTime scheduler = new StillTime();
+    final ManualScheduler scheduler = stillTime();
     Instant now = Instant.parse("2026-11-22T10:00:00Z");
     /** True if this node wants files of other nodes. */
     boolean wantsAll = true;
@@ -178,50 +174,11 @@ public final class StoreFixture {
         }
     }
 
-    /** Runs tasks on request. A sleep advances the clock. */
-    static final class StillTime implements Scheduler {
-        final Deque<Runnable> later = new ArrayDeque<>();
-        /** If not null, all workers are busy, and new tasks wait here. */
-        @Nullable
-        Deque<Runnable> queued;
-
-        Duration slept = Duration.ZERO;
-        Duration lastDelay = Duration.ZERO;
-
-        @Override
-        public synchronized long nanoTime() {
-            return slept.toNanos();
-        }
-
-        @Override
-        public void execute(Runnable task) {
-            if (queued == null) {
-                task.run();
-            } else {
-                queued.add(task);
-            }
-        }
-
-        @Override
-        public synchronized Cancellable schedule(Duration delay, Runnable task) {
-            later.add(task);
-            lastDelay = delay;
-            return () -> later.remove(task);
-        }
-
-        /** Runs all tasks that are scheduled now. */
-        void runLater() {
-            for (int left = later.size(); left > 0 && !later.isEmpty(); left--) {
-                later.remove().run();
-            }
-        }
-
-        @Override
-        public synchronized void sleep(Duration duration) {
-            slept = slept.plus(duration);
-        }
-
-        @Override
-        public void close() {}
+    /** Tasks run at once, and timers only if a test fires them. */
+    private static ManualScheduler stillTime() {
+        ManualScheduler scheduler = new ManualScheduler();
+        scheduler.executeWith(Runnable::run);
+        scheduler.whileAsleep(scheduler::skip);
+        return scheduler;
     }
 }

@@ -10,6 +10,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
@@ -29,7 +30,7 @@ public final class StoreFuzz {
         MemoryDisk disk = new MemoryDisk();
         disk.makeDirectory(Names.OWN);
         write(disk, Names.OWN + "/journal-1", input);
-        NodeLog log = NodeLog.of(StoreFixture.SELF, StoreFixture.GROUP, new StoreFixture.StillTime());
+        NodeLog log = NodeLog.of(StoreFixture.SELF, StoreFixture.GROUP, new ManualScheduler());
         try {
             Journal.open(disk, StoreFixture.GROUP, log).close();
         } catch (StorageException e) {

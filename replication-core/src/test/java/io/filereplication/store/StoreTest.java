@@ -104,7 +104,7 @@ final class StoreTest {
                 hot,
                 first.lsn(),
                 new Lsn(2, 0)));
-        fixture.scheduler.runLater();
+        fixture.scheduler.fireTimers();
         pull("d/a", TWO, 3);
         restart();
 

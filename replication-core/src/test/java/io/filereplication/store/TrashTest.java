@@ -56,7 +56,7 @@ final class TrashTest {
 
     private void restart() throws StorageException {
         disk = disk.kill();
-        fixture.scheduler.later.clear();
+        fixture.scheduler.dropTimers();
         start();
     }
 
@@ -103,7 +103,7 @@ final class TrashTest {
 
     /** Runs the collection that the store has planned. */
     private void settle() {
-        fixture.scheduler.runLater();
+        fixture.scheduler.fireTimers();
     }
 
     private List<String> listed() {
@@ -163,7 +163,7 @@ final class TrashTest {
         FileEntry old = put("old", SMALL);
         change(List.of(entry("new", SMALL, old.createdAt())), SMALL, old);
         assertThat(listed()).containsExactly("lost");
-        assertThat(fixture.scheduler.lastDelay).isEqualTo(Duration.ofSeconds(10));
+        assertThat(fixture.scheduler.lastDelay()).isEqualTo(Duration.ofSeconds(10));
 
         restart();
         assertThat(listed()).containsExactly("lost");
@@ -288,7 +288,7 @@ final class TrashTest {
         fixture.now = fixture.now.plus(Duration.ofMinutes(20));
         lose("second", SMALL);
         settle();
-        assertThat(fixture.scheduler.lastDelay).isBetween(Duration.ofMinutes(9), Duration.ofMinutes(10));
+        assertThat(fixture.scheduler.lastDelay()).isBetween(Duration.ofMinutes(9), Duration.ofMinutes(10));
 
         fixture.now = fixture.now.plus(Duration.ofMinutes(10));
         settle();
@@ -298,7 +298,7 @@ final class TrashTest {
         settle();
         assertThat(disk.list(Names.TRASH)).isEmpty();
         assertThat(store.trash().earlyFiles()).isZero();
-        assertThat(fixture.scheduler.later).isEmpty();
+        assertThat(fixture.scheduler.timers()).isZero();
     }
 
     @Test
@@ -321,7 +321,7 @@ final class TrashTest {
         for (String path : List.of("e", "d", "c", "b", "a")) {
             lose(path, SMALL);
         }
-        assertThat(fixture.scheduler.lastDelay).isEqualTo(Duration.ofSeconds(1));
+        assertThat(fixture.scheduler.lastDelay()).isEqualTo(Duration.ofSeconds(1));
         settle();
         assertThat(listed()).containsExactly("a", "b", "c");
         assertThat(store.trash().earlyFiles()).isEqualTo(2);
@@ -448,9 +448,9 @@ final class TrashTest {
         Deque<Runnable> queued = new ArrayDeque<>();
         for (int i = 0; i < 3; i++) {
             lose("a" + i, SMALL);
-            fixture.scheduler.queued = queued;
+            fixture.scheduler.executeWith(queued::add);
             settle();
-            fixture.scheduler.queued = null;
+            fixture.scheduler.executeWith(Runnable::run);
         }
         assertThat(queued).hasSize(1);
         queued.remove().run();
@@ -555,7 +555,7 @@ final class TrashTest {
         assertThat(crashes).hasSizeGreaterThan(10);
         for (MemoryDisk crashed : crashes) {
             disk = crashed;
-            fixture.scheduler.later.clear();
+            fixture.scheduler.dropTimers();
             start();
             store.collect();
             settle();

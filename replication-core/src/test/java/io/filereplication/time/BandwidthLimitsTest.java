@@ -3,7 +3,6 @@ package io.filereplication.time;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.loopback.SteppedScheduler;
 import java.time.Duration;
 import java.util.OptionalLong;
 import org.junit.jupiter.api.Test;
@@ -11,7 +10,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class BandwidthLimitsTest {
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final BandwidthLimits<String> limits = new BandwidthLimits<>(scheduler);
 
     /** Returns the number of chunks of 1,000 bytes that pass in ten seconds. */

@@ -3,7 +3,6 @@ package io.filereplication.time;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.loopback.SteppedScheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,7 +14,7 @@ import org.junit.jupiter.api.Test;
 class SharedLoopTest {
     private static final Duration SLOW = Duration.ofNanos(SharedLoop.SLOW_NANOS);
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     private final List<Integer> done = new ArrayList<>();
 
     @Test
@@ -111,42 +110,11 @@ class SharedLoopTest {
     }
 
     /** A clock on which every step is slow. All workers are busy. */
-    private static final class SlowTicker implements Scheduler {
-        private final SteppedScheduler workers = new SteppedScheduler();
-        private long now;
-
-        int pending() {
-            return workers.pending();
-        }
-
-        void advance(Duration duration) {
-            workers.advance(duration);
-        }
-
+    private static final class SlowTicker extends ManualScheduler {
         @Override
-        public long nanoTime() {
-            now += SharedLoop.SLOW_NANOS;
-            return now;
-        }
-
-        @Override
-        public void execute(Runnable task) {
-            workers.execute(task);
-        }
-
-        @Override
-        public Cancellable schedule(Duration delay, Runnable task) {
-            return workers.schedule(delay, task);
-        }
-
-        @Override
-        public void sleep(Duration duration) throws InterruptedException {
-            workers.sleep(duration);
-        }
-
-        @Override
-        public void close() {
-            workers.close();
+        public synchronized long nanoTime() {
+            skip(SLOW);
+            return super.nanoTime();
         }
     }
 }

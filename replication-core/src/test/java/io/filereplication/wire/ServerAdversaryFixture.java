@@ -6,10 +6,10 @@ import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.serve.ServeStats;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -24,7 +24,7 @@ abstract class ServerAdversaryFixture {
     static final NodeId CLIENT = NodeId.of("n1");
     static final NodeId SERVER = NodeId.of("n2");
 
-    final SteppedScheduler scheduler = new SteppedScheduler();
+    final ManualScheduler scheduler = new ManualScheduler();
     final ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER), ServeConfig.defaults(), scheduler);
     final Random random = new Random(3);
     final byte[] content = SampleFiles.content(1, 2 * MIB + 10);

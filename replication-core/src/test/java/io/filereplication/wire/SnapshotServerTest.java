@@ -13,9 +13,9 @@ import io.filereplication.SnapshotOffer;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServedSnapshots;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -36,7 +36,7 @@ class SnapshotServerTest {
     private static final NodeId SERVER = NodeId.of("n2");
     private static final SnapshotId NEEDED = new SnapshotId(3, 120);
 
-    private final SteppedScheduler scheduler = new SteppedScheduler();
+    private final ManualScheduler scheduler = new ManualScheduler();
     /** A node with files of its own. Its server answers no question for snapshots. */
     private final ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER), ServeConfig.defaults(), scheduler);
 

@@ -17,10 +17,10 @@ import io.filereplication.loopback.MemoryPartialFile;
 import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
-import io.filereplication.loopback.SteppedScheduler;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.WireException.Kind;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -218,7 +218,7 @@ public final class WireFuzz {
 
     /** Sends the input to a complete server node, as a message and as an item in an open session. Nothing is left on the node. */
     public static void server(byte[] input) throws IOException, WireException {
-        SteppedScheduler scheduler = new SteppedScheduler();
+        ManualScheduler scheduler = new ManualScheduler();
         ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER), ServeConfig.defaults(), scheduler);
         node.hold("a/b", 5, SampleFiles.content(1, 100));
         ByteBuffer message = ByteBuffer.wrap(input).asReadOnlyBuffer();
@@ -237,7 +237,7 @@ public final class WireFuzz {
      * open.
      */
     public static void client(byte[] input) throws InterruptedException {
-        SteppedScheduler scheduler = new SteppedScheduler();
+        ManualScheduler scheduler = new ManualScheduler();
         MemoryTransport network = new MemoryTransport(scheduler);
         ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER), ServeConfig.defaults(), scheduler);
         byte[] content = SampleFiles.content(1, 100);

@@ -3,7 +3,7 @@ package io.filereplication.node.command;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.node.control.ControlSocket;
-import io.filereplication.time.Scheduler;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.time.ThreadScheduler;
 import java.io.IOException;
 import java.net.UnixDomainSocketAddress;
@@ -15,8 +15,6 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -28,45 +26,15 @@ class ControlServerTest {
     @TempDir
     Path directory;
 
-    /** Rejects the second task, which is the first connection. */
-    private static final class RejectsOnce implements Scheduler {
-        private final Scheduler real = new ThreadScheduler("control-test", 3);
-        private final AtomicInteger tasks = new AtomicInteger();
-
-        @Override
-        public void execute(Runnable task) {
-            if (tasks.incrementAndGet() == 2) {
-                throw new RejectedExecutionException("expected by the test");
-            }
-            real.execute(task);
-        }
-
-        @Override
-        public Cancellable schedule(Duration delay, Runnable task) {
-            return real.schedule(delay, task);
-        }
-
-        @Override
-        public void sleep(Duration duration) throws InterruptedException {
-            real.sleep(duration);
-        }
-
-        @Override
-        public long nanoTime() {
-            return real.nanoTime();
-        }
-
-        @Override
-        public void close() {
-            real.close();
-        }
-    }
 
     @Test
     void aConnectionThatNoWorkerHasRoomForIsHungUpOnAndTheNextIsServed() throws Exception {
         Path path = directory.resolve("s");
+        ManualScheduler scheduler = new ManualScheduler();
+        scheduler.executeWith(task -> new Thread(task).start());
+        scheduler.refuseAfter(1); // the second task is the first connection
         try (ControlServer server = ControlServer.listen(
-                        path, "test", new RejectsOnce(), connection -> connection.write(ByteBuffer.wrap(new byte[7])));
+                        path, "test", scheduler, connection -> connection.write(ByteBuffer.wrap(new byte[7])));
                 SocketChannel rejected = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
             assertThat(rejected.read(ByteBuffer.allocate(10)))
                     .as("%s closes the connection", server)
