@@ -36,7 +36,7 @@ public final class ServingNode {
     public boolean wants = true;
 
     public final BandwidthLimits<NodeId> outgoing;
-    private final ManualScheduler scheduler;
+    private long restarts;
     public final ServeCapacity capacity;
     private LocalFiles served = files.files();
     private FileServer server;
@@ -44,7 +44,6 @@ public final class ServingNode {
     public ServingNode(NodeId id, Set<NodeId> members, ServeConfig config, ManualScheduler scheduler) {
         this.id = id;
         this.members.addAll(members);
-        this.scheduler = scheduler;
         this.outgoing = new BandwidthLimits<>(scheduler);
         this.capacity = new ServeCapacity(config, outgoing, scheduler);
         this.server = newServer(0);
@@ -91,7 +90,7 @@ public final class ServingNode {
     /** Restarts the server with the same disk and without its sessions. */
     public void restart() {
         server.close();
-        server = newServer(scheduler.nanoTime());
+        server = newServer(++restarts);
     }
 
     /** Serves {@code others} instead of {@link #files}. */
