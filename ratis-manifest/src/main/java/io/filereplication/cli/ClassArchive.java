@@ -6,8 +6,8 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.NodeOption;
 import io.filereplication.cli.sync.Comparison;
 import io.filereplication.cli.sync.DigestCache;
+import io.filereplication.cli.sync.DirectorySource;
 import io.filereplication.cli.sync.Excludes;
-import io.filereplication.cli.sync.SourceDigests;
 import io.filereplication.cli.sync.SourceTree;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.proto.ControlProtocol;
@@ -54,13 +54,11 @@ final class ClassArchive {
     /** Does the part of a sync that follows the connection to the node. Only reads. */
     private static void compare(Path directory, Streams streams) throws CommandFailure, IOException {
         try (SourceTree tree = new SourceTree(directory, "a/", new Excludes(List.of("*/")), streams);
-                DigestCache cache = new DigestCache(null, tree, Instant.now());
-                Comparison comparison = new Comparison(
-                        tree,
-                        new SourceDigests(tree, cache, new NodeOption(), Progress.NONE),
-                        new Comparison.Rules(Attributes.NONE, true, false, false, false))) {
+                DigestCache cache = new DigestCache(null, tree, Instant.now())) {
             tree.walk(false, false, Progress.NONE);
-            comparison.run(() -> null);
+            var rules = new DirectorySource.Rules(Attributes.NONE, true, false, false, false);
+            var source = new DirectorySource(tree, rules, cache, new NodeOption(), Progress.NONE);
+            new Comparison<>(source, step -> {}).run(tree.sources()::next, () -> null);
         }
     }
 }

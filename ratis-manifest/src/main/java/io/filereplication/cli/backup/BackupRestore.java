@@ -5,17 +5,14 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.change.Parts;
-import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.cli.read.LsCommand;
-import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.Spool;
-import io.filereplication.client.S3Files;
+import io.filereplication.cli.sync.Comparison.Action;
+import io.filereplication.cli.sync.Comparison.Step;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupCheck;
 import io.filereplication.node.backup.BackupCheck.Found;
-import io.filereplication.node.backup.BackupList;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -27,34 +24,26 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Executes {@code restore --from}. First reads the backup's list beside the manifest, both in path order, and collects the operations.
+ * Executes {@code restore --from}. First compares the {@link BackupSource} with the registered files, and collects the operations.
  * Nothing is changed before the whole list has proven intact, and each operation expects the entry that was read. Used once.
  */
 final class BackupRestore {
     private static final int PAGE = 1_000;
     private static final int MAX_NAMED_OTHERS = 20;
 
-    /**
-     * The options of the command.
-     *
-     * @param to the new name of the one named path, or the new directory of all files; null for the same paths
-     */
+    /** The options of the command. */
     record Options(@Nullable String to, boolean replace, boolean delete, boolean force, boolean dryRun) {}
-
-    /** A file of the backup with the entry that it gets, and the entry that is registered there. */
-    private record Pair(
-            Path file, FileEntry wanted, @Nullable FileEntry present) {}
 
     private final RestoreCommand command;
     private final Streams streams;
@@ -62,14 +51,10 @@ final class BackupRestore {
     private final Backup backup;
     private final RestoredPaths paths;
     private final Options options;
-    /** A path of the backup begins with {@code oldStart}, and its restored path with {@code newStart} instead. */
-    private final String oldStart;
-
-    private final String newStart;
-    private final boolean isOneFile;
+    private final BackupSource source;
     private final BackupCheck check = new BackupCheck(bytes -> {});
     /** Files that are registered like in the backup, and whose bytes the node has not confirmed yet. */
-    private final List<Pair> unconfirmed = new ArrayList<>();
+    private final List<Step<FileEntry>> unconfirmed = new ArrayList<>();
 
     private boolean canConfirm = true;
     private String history = "";
@@ -91,23 +76,7 @@ final class BackupRestore {
         this.backup = choice.backup();
         this.paths = paths;
         this.options = options;
-        String to = options.to();
-        if (to != null && paths.named().size() > 1) {
-            throw new CommandFailure(ExitCode.USAGE, "--to is the new name of one PATH: restore one after the other");
-        }
-        oldStart = to == null || paths.named().isEmpty()
-                ? ""
-                : paths.named().iterator().next();
-        isOneFile = !oldStart.isEmpty() && !RestoredPaths.isDirectory(oldStart);
-        newStart = to == null ? "" : newStart(to);
-    }
-
-    private String newStart(String to) throws CommandFailure {
-        String directory = RestoredPaths.path(to).value() + "/";
-        if (!isOneFile) {
-            return directory;
-        }
-        return to.equals(directory) ? directory + oldStart.substring(oldStart.lastIndexOf('/') + 1) : to;
+        source = new BackupSource(backup, paths, options.to());
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
@@ -122,7 +91,7 @@ final class BackupRestore {
         int code;
         try (Parts parts = Parts.inSafeOrder();
                 Spool<Operation> puts = Spool.inOrder(Operation.CODEC);
-                Spool<Operation> deletes = Spool.inOrder(Operation.CODEC)) {
+                Spool<Operation> deletes = Spool.sorted(Operation.CODEC, Comparator.comparing(Operation::path))) {
             // A delete may have to precede a put that comes earlier in path order.
             compare(options.delete() ? puts::add : parts::add, deletes);
             requireConsent();
@@ -148,61 +117,28 @@ final class BackupRestore {
     }
 
     private void compare(Spool.Sink<Operation> puts, Spool<Operation> deletes) throws CommandFailure, IOException {
-        try (BackupList list = backup.entries();
-                Progress progress = command.output.progress(streams)) {
-            // With no files, the request only makes the node's manifest current.
-            confirm(puts);
-            Registered registered = new Registered();
-            long read = 0;
-            for (FileEntry entry = list.next(); entry != null; entry = list.next()) {
-                progress.show("comparing", read++, backup.files(), false);
-                if (paths.match(entry.path())) {
-                    FileEntry wanted = renamed(entry);
-                    FileEntry present = registered.peek();
-                    for (;
-                            present != null && present.path().compareTo(wanted.path()) < 0;
-                            present = registered.peek()) {
-                        notInBackup(registered.take(), deletes);
+        // With no files, the request only makes the node's manifest current.
+        confirm(puts);
+        source.compareWithNode(command, step -> {
+            switch (step.action()) {
+                case NEW, CHANGED -> restore(step, puts);
+                case UNCHANGED -> {
+                    unconfirmed.add(step);
+                    if (unconfirmed.size() == PAGE) {
+                        confirm(puts);
                     }
-                    boolean isRegistered = present != null && present.path().equals(wanted.path());
-                    compare(new Pair(backup.file(entry), wanted, isRegistered ? registered.take() : null), puts);
                 }
+                default -> notInBackup(step, deletes);
             }
-            requireAllMatched();
-            if (!unconfirmed.isEmpty()) {
-                confirm(puts);
-            }
-            while (registered.peek() != null) {
-                notInBackup(registered.take(), deletes);
-            }
+        });
+        if (!unconfirmed.isEmpty()) {
+            confirm(puts);
         }
     }
 
-    private FileEntry renamed(FileEntry entry) throws CommandFailure {
-        if (options.to() == null) {
-            return entry;
-        }
-        return new FileEntry(
-                Paths.file(newStart + entry.path().value().substring(oldStart.length())),
-                entry.sha256(),
-                entry.sizeBytes(),
-                entry.originNodeId(),
-                entry.createdAt(),
-                entry.attributes(),
-                entry.contentLsn(),
-                entry.lsn());
-    }
-
-    private void compare(Pair pair, Spool.Sink<Operation> puts) throws CommandFailure, IOException {
-        FileEntry present = pair.present();
-        if (present != null
-                && present.hasContentOf(pair.wanted())
-                && S3Files.hasAttributes(present, pair.wanted().attributes())) {
-            unconfirmed.add(pair);
-            if (unconfirmed.size() == PAGE) {
-                confirm(puts);
-            }
-        } else if (add(pair, present == null ? "restored" : "replaced", puts) && present != null) {
+    private void restore(Step<FileEntry> step, Spool.Sink<Operation> puts) throws CommandFailure, IOException {
+        FileEntry present = step.entry();
+        if (add(step, present == null ? "restored" : "replaced", puts) && present != null) {
             differing++;
             if (!options.dryRun()) {
                 streams.err()
@@ -214,30 +150,31 @@ final class BackupRestore {
     }
 
     /** Returns false if the backup cannot provide the file. */
-    private boolean add(Pair pair, String action, Spool.Sink<Operation> puts) throws CommandFailure, IOException {
+    private boolean add(Step<FileEntry> step, String action, Spool.Sink<Operation> puts)
+            throws CommandFailure, IOException {
+        FileEntry wanted = Objects.requireNonNull(step.source());
+        Path file = backup.directory().resolve(source.inBackup(step.path()));
         // The node hashes each file as well, but only in the change that may already have deletes.
-        Found found = options.delete() || options.dryRun()
-                ? check.check(pair.file(), pair.wanted())
-                : BackupCheck.stat(pair.file(), pair.wanted());
+        Found found = options.delete() || options.dryRun() ? check.check(file, wanted) : BackupCheck.stat(file, wanted);
         if (found != Found.INTACT) {
             lost++;
-            streams.err().println(pair.wanted().path() + " is " + found + " in the backup, so it is not restored");
+            streams.err().println(step.path() + " is " + found + " in the backup, so it is not restored");
             return false;
         }
         restored++;
         if (options.dryRun()) {
-            command.printPlan(pair.wanted().path(), action);
+            command.printPlan(step.path(), action);
         }
-        puts.accept(Operation.restore(pair.file(), pair.wanted(), pair.present()));
+        puts.accept(Operation.restore(file, wanted, step.entry()));
         return true;
     }
 
     /** Makes the node hash the {@link #unconfirmed} files, and restores those whose bytes it does not have. */
     private void confirm(Spool.Sink<Operation> puts) throws CommandFailure, IOException {
         Set<ByteString> lacking = canConfirm ? lacking() : Set.of();
-        for (Pair pair : unconfirmed) {
-            if (lacking.contains(Operation.bytes(pair.wanted().path()))) {
-                boolean unused = add(pair, "repaired", puts);
+        for (Step<FileEntry> step : unconfirmed) {
+            if (lacking.contains(Operation.bytes(step.path()))) {
+                boolean unused = add(step, "repaired", puts);
             } else {
                 same++;
             }
@@ -247,7 +184,7 @@ final class BackupRestore {
 
     private Set<ByteString> lacking() throws CommandFailure {
         PathsProto.Builder files = PathsProto.newBuilder();
-        unconfirmed.forEach(pair -> files.addPaths(Operation.bytes(pair.wanted().path())));
+        unconfirmed.forEach(step -> files.addPaths(Operation.bytes(step.path())));
         Set<ByteString> lacking = new HashSet<>();
         try (ControlClient client = command.node.connect()) {
             DoneProto done = client.runIfKnown(
@@ -267,42 +204,17 @@ final class BackupRestore {
         return lacking;
     }
 
-    private void notInBackup(FileEntry present, Spool<Operation> deletes) throws IOException {
-        String inBackup = oldStart + present.path().value().substring(newStart.length());
-        if (!inBackup.startsWith(backup.prefix())) {
-            return;
-        }
+    private void notInBackup(Step<FileEntry> step, Spool<Operation> deletes) throws IOException {
+        FilePath path = step.path();
         others++;
         if (options.delete()) {
-            if (Backup.isBeside(backup.prefix(), inBackup) && beside++ == 0) {
-                firstBeside = present.path();
+            if (Backup.isBeside(backup.prefix(), source.inBackup(path)) && beside++ == 0) {
+                firstBeside = path;
             }
-            Operation delete = Operation.delete(present.path()).expecting(present.path(), present);
-            deletes.add(isInTheWay(inBackup) ? delete.inTheWay() : delete);
+            Operation delete = Operation.delete(path).expecting(path, step.entry());
+            deletes.add(step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete);
         } else if (options.dryRun() || others <= MAX_NAMED_OTHERS) {
-            streams.err().println(present.path() + " is not in the backup, and stays");
-        }
-    }
-
-    /** Returns true if the backup has a directory at {@code path}, or a file above it. */
-    private boolean isInTheWay(String path) {
-        for (int slash = path.indexOf('/'); slash >= 0; slash = path.indexOf('/', slash + 1)) {
-            Path above = backup.directory().resolve(path.substring(0, slash));
-            if (!Files.isDirectory(above)) {
-                return Files.isRegularFile(above);
-            }
-        }
-        return Files.isDirectory(backup.directory().resolve(path));
-    }
-
-    private void requireAllMatched() throws CommandFailure {
-        if (!paths.unmatched().isEmpty()) {
-            String path = paths.unmatched().iterator().next();
-            boolean isDirectory = paths.lacksSlash(path);
-            throw new CommandFailure(
-                    ExitCode.NOT_FOUND,
-                    "The backup " + backup.directory() + " has no " + (isDirectory ? "file " : "") + path
-                            + ". Nothing was done" + (isDirectory ? ": write " + path + "/ for the directory" : ""));
+            streams.err().println(path + " is not in the backup, and stays");
         }
     }
 
@@ -377,46 +289,6 @@ final class BackupRestore {
                     .println("Nothing was done. " + StoredBackups.count(restored) + " would be restored, and "
                             + (options.delete() && lost == 0 ? others : 0) + " deleted");
             streams.requireWritten();
-        }
-    }
-
-    /** The registered files at the restored paths, in path order. Each page has its own connection, because the node ends an idle one. */
-    private final class Registered {
-        /** A path of one file, or the beginning of several. */
-        private record Range(String start, boolean isFile) {}
-
-        private final Deque<Range> ranges = new ArrayDeque<>();
-        private final Deque<FileEntry> page = new ArrayDeque<>();
-        private @Nullable FilePath after;
-
-        Registered() {
-            if (paths.named().isEmpty()) {
-                ranges.add(new Range(newStart + backup.prefix(), false));
-            } else if (options.to() != null) {
-                ranges.add(new Range(newStart, isOneFile));
-            } else {
-                paths.outermost().forEach(path -> ranges.add(new Range(path, !RestoredPaths.isDirectory(path))));
-            }
-        }
-
-        @Nullable
-        FileEntry peek() throws CommandFailure {
-            while (page.isEmpty() && !ranges.isEmpty()) {
-                Range range = ranges.getFirst();
-                try (ControlClient client = command.node.connect()) {
-                    LsCommand.each(client, range.start(), after, range.isFile() ? 1 : PAGE, page::addAll);
-                }
-                page.removeIf(entry -> range.isFile() && !entry.path().value().equals(range.start()));
-                after = page.size() == PAGE ? page.getLast().path() : null;
-                if (after == null) {
-                    ranges.removeFirst();
-                }
-            }
-            return page.peekFirst();
-        }
-
-        FileEntry take() {
-            return page.removeFirst();
         }
     }
 }

@@ -6,17 +6,16 @@ import io.filereplication.InvalidFilePathException;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.CopyStepProto;
 import io.filereplication.client.S3Files;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -101,27 +100,14 @@ public abstract class CopyCommand extends ControlCommand {
 
     /** A file and its new path. */
     private record Step(FileEntry from, FilePath to) {
-        static final Spool.Codec<Step> CODEC = new Spool.Codec<>() {
-            @Override
-            public void write(Step step, DataOutput out) throws IOException {
-                Spool.writeBytes(ManifestCodec.message(step.from).toByteArray(), out);
-                Spool.writeBytes(step.to.toUtf8(), out);
-            }
-
-            @Override
-            public Step read(DataInput in) throws IOException {
-                return new Step(
-                        ManifestCodec.entry(EntryProto.parseFrom(Spool.readBytes(in))),
-                        FilePath.ofUtf8(Spool.readBytes(in)));
-            }
-
-            @Override
-            public long heapBytes(Step step) {
-                return 500L
-                        + step.to.utf8Length()
-                        + 4L * ManifestCodec.message(step.from).getSerializedSize();
-            }
-        };
+        static final Spool.Codec<Step, CopyStepProto> CODEC = new Spool.Codec<>(
+                CopyStepProto.parser(),
+                step -> CopyStepProto.newBuilder()
+                        .setFrom(ManifestCodec.message(step.from))
+                        .setTo(Operation.bytes(step.to))
+                        .build(),
+                message -> new Step(ManifestCodec.entry(message.getFrom()), Operation.path(message.getTo())),
+                step -> 100L + step.to.utf8Length() + Registered.heapBytes(step.from));
     }
 
     @Override

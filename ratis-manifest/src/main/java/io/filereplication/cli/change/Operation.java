@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.OperationProto;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -13,9 +14,6 @@ import io.filereplication.node.control.proto.ControlProtocol.CopyProto;
 import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
 import io.filereplication.node.control.proto.ControlProtocol.KeptProto;
 import io.filereplication.node.control.proto.ControlProtocol.PutProto;
-import java.io.DataInput;
-import java.io.DataOutput;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -36,31 +34,22 @@ import org.jspecify.annotations.Nullable;
 public record Operation(Kind kind, FilePath path, ChangeProto request, String source, long sizeBytes) {
     static final String STANDARD_INPUT = "-";
 
-    public static final Spool.Codec<Operation> CODEC = new Spool.Codec<>() {
-        @Override
-        public void write(Operation operation, DataOutput out) throws IOException {
-            out.writeUTF(operation.kind.name());
-            Spool.writeBytes(operation.path.toUtf8(), out);
-            Spool.writeBytes(operation.request.toByteArray(), out);
-            out.writeUTF(operation.source);
-            out.writeLong(operation.sizeBytes);
-        }
-
-        @Override
-        public Operation read(DataInput in) throws IOException {
-            return new Operation(
-                    Kind.valueOf(in.readUTF()),
-                    FilePath.ofUtf8(Spool.readBytes(in)),
-                    ChangeProto.parseFrom(Spool.readBytes(in)),
-                    in.readUTF(),
-                    in.readLong());
-        }
-
-        @Override
-        public long heapBytes(Operation operation) {
-            return 600L + 4L * operation.request.getSerializedSize() + 2L * operation.source.length();
-        }
-    };
+    public static final Spool.Codec<Operation, OperationProto> CODEC = new Spool.Codec<>(
+            OperationProto.parser(),
+            operation -> OperationProto.newBuilder()
+                    .setKind(operation.kind.ordinal())
+                    .setPath(bytes(operation.path))
+                    .setRequest(operation.request)
+                    .setSource(operation.source)
+                    .setSizeBytes(operation.sizeBytes)
+                    .build(),
+            message -> new Operation(
+                    Kind.values()[message.getKind()],
+                    path(message.getPath()),
+                    message.getRequest(),
+                    message.getSource(),
+                    message.getSizeBytes()),
+            operation -> 600L + 4L * operation.request.getSerializedSize() + 2L * operation.source.length());
 
     public enum Kind {
         /** Registers a file. Its source, if it has one, may be a link or a pipe. */
@@ -174,6 +163,10 @@ public record Operation(Kind kind, FilePath path, ChangeProto request, String so
 
     public static ByteString bytes(FilePath path) {
         return ByteString.copyFrom(path.toUtf8());
+    }
+
+    public static FilePath path(ByteString bytes) {
+        return FilePath.ofUtf8(bytes.toByteArray());
     }
 
     /** Adds the condition that {@code expected} still has the entry {@code present}, or none if that is null. */

@@ -1,14 +1,13 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.OperationProto;
 import io.filereplication.manifest.Change;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
 import io.filereplication.node.control.proto.ControlProtocol.CopyProto;
 import io.filereplication.node.control.proto.ControlProtocol.KeptProto;
 import io.filereplication.node.control.proto.ControlProtocol.PutProto;
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -33,22 +32,21 @@ public final class Parts implements AutoCloseable {
             "_delta_log", "_spark_metadata", "_symlink_format_manifest", "_transactions", "_versions", ".hoodie");
     private static final Set<String> MARKERS = Set.of("_SUCCESS", "_last_checkpoint", "version-hint.text", "CURRENT");
 
-    private final boolean isOrderGiven;
-    private final Spool<Ranked> operations = Spool.sorted(Ranked.CODEC, Comparator.comparing(Ranked::rank));
+    private final Spool<Ranked> operations;
     private final Weight all = new Weight();
 
-    private Parts(boolean isOrderGiven) {
-        this.isOrderGiven = isOrderGiven;
+    private Parts(Spool<Ranked> operations) {
+        this.operations = operations;
     }
 
     /** Orders the operations so that no marker or log ever names a file that is not registered. */
     public static Parts inSafeOrder() {
-        return new Parts(false);
+        return new Parts(Spool.sorted(Ranked.CODEC, Comparator.comparing(Ranked::rank)));
     }
 
     /** Keeps the order in which the operations are added. */
     public static Parts inGivenOrder() {
-        return new Parts(true);
+        return new Parts(Spool.inOrder(Ranked.CODEC));
     }
 
     /** The safe order. */
@@ -64,27 +62,19 @@ public final class Parts implements AutoCloseable {
     }
 
     private record Ranked(Rank rank, Operation operation) {
-        static final Spool.Codec<Ranked> CODEC = new Spool.Codec<>() {
-            @Override
-            public void write(Ranked item, DataOutput out) throws IOException {
-                out.writeUTF(item.rank.name());
-                Operation.CODEC.write(item.operation, out);
-            }
+        static final Spool.Codec<Ranked, OperationProto> CODEC = new Spool.Codec<>(
+                Operation.CODEC.parser(),
+                Operation.CODEC.toMessage().compose(Ranked::operation),
+                Operation.CODEC.toItem().andThen(Ranked::new),
+                item -> Operation.CODEC.heapBytes().applyAsLong(item.operation));
 
-            @Override
-            public Ranked read(DataInput in) throws IOException {
-                return new Ranked(Rank.valueOf(in.readUTF()), Operation.CODEC.read(in));
-            }
-
-            @Override
-            public long heapBytes(Ranked item) {
-                return Operation.CODEC.heapBytes(item.operation);
-            }
-        };
+        Ranked(Operation operation) {
+            this(Parts.rank(operation), operation);
+        }
     }
 
     public void add(Operation operation) throws IOException {
-        operations.add(new Ranked(isOrderGiven ? Rank.DATA : rank(operation), operation));
+        operations.add(new Ranked(operation));
         all.add(operation);
     }
 

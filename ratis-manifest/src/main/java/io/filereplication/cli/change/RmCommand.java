@@ -7,11 +7,10 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.NameProto;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,23 +29,14 @@ import picocli.CommandLine.Parameters;
         },
         mixinStandardHelpOptions = true)
 public final class RmCommand extends ControlCommand {
-    private static final Spool.Codec<Name> NAMES = new Spool.Codec<>() {
-        @Override
-        public void write(Name name, DataOutput out) throws IOException {
-            Spool.writeBytes(name.path().toUtf8(), out);
-            out.writeBoolean(name.isDirectory());
-        }
-
-        @Override
-        public Name read(DataInput in) throws IOException {
-            return new Name(FilePath.ofUtf8(Spool.readBytes(in)), in.readBoolean());
-        }
-
-        @Override
-        public long heapBytes(Name name) {
-            return 80L + name.path().utf8Length();
-        }
-    };
+    private static final Spool.Codec<Name, NameProto> NAMES = new Spool.Codec<>(
+            NameProto.parser(),
+            name -> NameProto.newBuilder()
+                    .setPath(Operation.bytes(name.path()))
+                    .setIsDirectory(name.isDirectory())
+                    .build(),
+            message -> new Name(Operation.path(message.getPath()), message.getIsDirectory()),
+            name -> 80L + name.path().utf8Length());
 
     @Parameters(arity = "0..*", paramLabel = "PATH", description = "Paths in the cluster.")
     private List<String> paths = new ArrayList<>();

@@ -2,11 +2,9 @@ package io.filereplication.cli.session;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.cli.session.proto.Spooled.RegisteredProto;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
-import java.io.DataInput;
-import java.io.DataOutput;
-import java.io.IOException;
+import java.util.Map;
 
 /**
  * A registered file, as one node knows it.
@@ -14,32 +12,23 @@ import java.io.IOException;
  * @param isLacking true if the node should have the bytes, but does not
  */
 public record Registered(FileEntry entry, boolean isLacking) {
-    public static final Spool.Codec<Registered> CODEC = new Spool.Codec<>() {
-        @Override
-        public void write(Registered file, DataOutput out) throws IOException {
-            Spool.writeBytes(ManifestCodec.message(file.entry).toByteArray(), out);
-            out.writeBoolean(file.isLacking);
-        }
+    public static final Spool.Codec<Registered, RegisteredProto> CODEC = new Spool.Codec<>(
+            RegisteredProto.parser(),
+            file -> RegisteredProto.newBuilder()
+                    .setEntry(ManifestCodec.message(file.entry))
+                    .setIsLacking(file.isLacking)
+                    .build(),
+            message -> new Registered(ManifestCodec.entry(message.getEntry()), message.getIsLacking()),
+            file -> heapBytes(file.entry));
 
-        @Override
-        public Registered read(DataInput in) throws IOException {
-            return new Registered(ManifestCodec.entry(EntryProto.parseFrom(Spool.readBytes(in))), in.readBoolean());
+    /** Estimates the heap that {@code entry} occupies. */
+    public static long heapBytes(FileEntry entry) {
+        long bytes = 240L + entry.path().utf8Length();
+        for (Map.Entry<String, String> each : entry.attributes().asMap().entrySet()) {
+            bytes += 200L + 2L * (each.getKey().length() + each.getValue().length());
         }
-
-        @Override
-        public long heapBytes(Registered file) {
-            long bytes = 240L + file.entry.path().utf8Length();
-            return file.entry.attributes().isEmpty()
-                    ? bytes
-                    : bytes
-                            + file.entry.attributes().asMap().entrySet().stream()
-                                    .mapToLong(each -> 200L
-                                            + 2L
-                                                    * (each.getKey().length()
-                                                            + each.getValue().length()))
-                                    .sum();
-        }
-    };
+        return bytes;
+    }
 
     public FilePath path() {
         return entry.path();

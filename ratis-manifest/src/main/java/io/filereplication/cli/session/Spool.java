@@ -1,12 +1,6 @@
 package io.filereplication.cli.session;
 
 import io.filereplication.node.control.CommandFailure;
-import java.io.BufferedInputStream;
-import java.io.BufferedOutputStream;
-import java.io.DataInput;
-import java.io.DataInputStream;
-import java.io.DataOutput;
-import java.io.DataOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -22,6 +16,12 @@ import java.util.Deque;
 import java.util.Iterator;
 import java.util.List;
 import java.util.PriorityQueue;
+import java.util.function.Function;
+import java.util.function.ToLongFunction;
+import org.apache.ratis.thirdparty.com.google.protobuf.CodedInputStream;
+import org.apache.ratis.thirdparty.com.google.protobuf.CodedOutputStream;
+import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
+import org.apache.ratis.thirdparty.com.google.protobuf.Parser;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,7 +33,7 @@ public final class Spool<T> implements AutoCloseable {
             Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
     private static final int BUFFER_BYTES = 16 << 10;
 
-    private final Codec<T> codec;
+    private final Codec<T, ?> codec;
     private final @Nullable Comparator<T> order;
     private final long maxHeapBytes;
     private final List<T> inHeap = new ArrayList<>();
@@ -42,14 +42,16 @@ public final class Spool<T> implements AutoCloseable {
     private long heapBytes;
     private long size;
 
-    /** Writes and reads items. */
-    public interface Codec<T> {
-        void write(T item, DataOutput out) throws IOException;
-
-        T read(DataInput in) throws IOException;
-
-        /** Estimates the heap that {@code item} occupies. */
-        long heapBytes(T item);
+    /**
+     * Converts items to messages of {@code spool.proto} and back. Only the items that are written to the file are converted.
+     *
+     * @param heapBytes estimates the heap that an item occupies
+     */
+    public record Codec<T, M extends MessageLite>(
+            Parser<M> parser, Function<T, M> toMessage, Function<M, T> toItem, ToLongFunction<T> heapBytes) {
+        private T read(CodedInputStream in) throws IOException {
+            return toItem.apply(parser.parseFrom(in.readBytes()));
+        }
     }
 
     /** A position in a spool. */
@@ -71,26 +73,26 @@ public final class Spool<T> implements AutoCloseable {
     /** The next item of the run with this number. */
     private record Head<T>(T item, int run) {}
 
-    Spool(Codec<T> codec, @Nullable Comparator<T> order, long maxHeapBytes) {
+    Spool(Codec<T, ?> codec, @Nullable Comparator<T> order, long maxHeapBytes) {
         this.codec = codec;
         this.order = order;
         this.maxHeapBytes = maxHeapBytes;
     }
 
     /** Returns a spool that keeps the order in which its items were added. */
-    public static <T> Spool<T> inOrder(Codec<T> codec) {
+    public static <T> Spool<T> inOrder(Codec<T, ?> codec) {
         return new Spool<>(codec, null, MAX_HEAP_BYTES);
     }
 
     /** Returns a spool that sorts its items. Equal items keep their order. */
-    public static <T> Spool<T> sorted(Codec<T> codec, Comparator<T> order) {
+    public static <T> Spool<T> sorted(Codec<T, ?> codec, Comparator<T> order) {
         return new Spool<>(codec, order, MAX_HEAP_BYTES);
     }
 
     public void add(T item) throws IOException {
         inHeap.add(item);
         size++;
-        heapBytes += codec.heapBytes(item);
+        heapBytes += codec.heapBytes.applyAsLong(item);
         if (heapBytes > maxHeapBytes) {
             spill();
         }
@@ -112,10 +114,9 @@ public final class Spool<T> implements AutoCloseable {
                         StandardOpenOption.DELETE_ON_CLOSE);
             }
             runs.add(new Run(file.position(), inHeap.size()));
-            DataOutputStream out =
-                    new DataOutputStream(new BufferedOutputStream(Channels.newOutputStream(file), BUFFER_BYTES));
+            CodedOutputStream out = CodedOutputStream.newInstance(Channels.newOutputStream(file), BUFFER_BYTES);
             for (T item : inHeap) {
-                codec.write(item, out);
+                out.writeMessageNoTag(codec.toMessage.apply(item));
             }
             out.flush();
         } catch (IOException e) {
@@ -185,17 +186,6 @@ public final class Spool<T> implements AutoCloseable {
         }
     }
 
-    public static void writeBytes(byte[] bytes, DataOutput out) throws IOException {
-        out.writeInt(bytes.length);
-        out.write(bytes);
-    }
-
-    public static byte[] readBytes(DataInput in) throws IOException {
-        byte[] bytes = new byte[in.readInt()];
-        in.readFully(bytes);
-        return bytes;
-    }
-
     @Override
     public void close() throws IOException {
         inHeap.clear();
@@ -207,7 +197,7 @@ public final class Spool<T> implements AutoCloseable {
     /** Reads one run. All runs share the file, so each has a position of its own. */
     private final class RunCursor extends InputStream implements Cursor<T> {
         private final FileChannel channel;
-        private final DataInputStream in = new DataInputStream(new BufferedInputStream(this, BUFFER_BYTES));
+        private final CodedInputStream in = CodedInputStream.newInstance(this, BUFFER_BYTES);
         private long position;
         private int left;
 

@@ -2,11 +2,11 @@ package io.filereplication.cli.sync;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.session.Spool;
-import io.filereplication.cli.sync.SourceTree.Source;
+import io.filereplication.cli.session.proto.Spooled.LearnedProto;
+import io.filereplication.cli.sync.SourceTree.LocalFile;
 import java.io.BufferedOutputStream;
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -29,6 +29,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.zip.CRC32C;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -91,23 +92,16 @@ public final class DigestCache implements AutoCloseable {
     private final Records known;
 
     private record Learned(FilePath path, Sha256 sha256) {
-        static final Spool.Codec<Learned> CODEC = new Spool.Codec<>() {
-            @Override
-            public void write(Learned item, DataOutput out) throws IOException {
-                Spool.writeBytes(item.path.toUtf8(), out);
-                Spool.writeBytes(item.sha256.toBytes(), out);
-            }
-
-            @Override
-            public Learned read(DataInput in) throws IOException {
-                return new Learned(FilePath.ofUtf8(Spool.readBytes(in)), Sha256.of(Spool.readBytes(in)));
-            }
-
-            @Override
-            public long heapBytes(Learned item) {
-                return 120L + item.path.utf8Length();
-            }
-        };
+        static final Spool.Codec<Learned, LearnedProto> CODEC = new Spool.Codec<>(
+                LearnedProto.parser(),
+                item -> LearnedProto.newBuilder()
+                        .setPath(Operation.bytes(item.path))
+                        .setSha256(ByteString.copyFrom(item.sha256.toBytes()))
+                        .build(),
+                message -> new Learned(
+                        Operation.path(message.getPath()),
+                        Sha256.of(message.getSha256().toByteArray())),
+                item -> 120L + item.path.utf8Length());
     }
 
     /**
@@ -159,7 +153,7 @@ public final class DigestCache implements AutoCloseable {
 
     /** Returns the digest of {@code source} if it is known. Call this in path order. */
     @Nullable
-    Sha256 find(Source source) throws IOException {
+    Sha256 find(LocalFile source) throws IOException {
         return known.find(source, null);
     }
 
@@ -199,8 +193,8 @@ public final class DigestCache implements AutoCloseable {
         OutputStream unlisted = tree.isList() ? out : null;
         Spool.Cursor<Learned> digests = learned.read();
         Learned next = digests.next();
-        Spool.Cursor<Source> sources = tree.sources();
-        for (Source source = sources.next(); source != null; source = sources.next()) {
+        Spool.Cursor<LocalFile> sources = tree.sources();
+        for (LocalFile source = sources.next(); source != null; source = sources.next()) {
             Sha256 sha256 = old.find(source, unlisted);
             for (; next != null && next.path.compareTo(source.path()) <= 0; next = digests.next()) {
                 if (next.path.equals(source.path()) && mayRemember(source)) {
@@ -216,7 +210,7 @@ public final class DigestCache implements AutoCloseable {
         }
     }
 
-    private boolean mayRemember(Source source) {
+    private boolean mayRemember(LocalFile source) {
         long changed = source.stamp().changedNanos();
         Duration tick = changed % TimeUnit.SECONDS.toNanos(1) == 0 ? COARSE_TICK : FINE_TICK;
         return source.stamp().isFile()
@@ -234,7 +228,7 @@ public final class DigestCache implements AutoCloseable {
         }
     }
 
-    private static byte[] record(Source source, Sha256 sha256) {
+    private static byte[] record(LocalFile source, Sha256 sha256) {
         Stamp stamp = source.stamp();
         ByteBuffer record = ByteBuffer.allocate(FIXED_BYTES + source.path().utf8Length())
                 .putShort((short) source.path().utf8Length())
@@ -296,7 +290,7 @@ public final class DigestCache implements AutoCloseable {
 
         /** Returns the digest of {@code source} if its record has its stamp. Copies the records before it to {@code passed}. */
         @Nullable
-        Sha256 find(Source source, @Nullable OutputStream passed) throws IOException {
+        Sha256 find(LocalFile source, @Nullable OutputStream passed) throws IOException {
             int length = source.path().copyUtf8To(wanted);
             while (hasRecord()) {
                 int path = buffer.position() + Short.BYTES;

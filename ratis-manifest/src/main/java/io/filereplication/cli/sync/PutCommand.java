@@ -8,6 +8,8 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.cli.sync.DirectorySource.Rules;
+import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
@@ -102,16 +104,15 @@ public final class PutCommand extends ControlCommand {
 
     private int putTree(String directory, String target) throws CommandFailure, IOException, InterruptedException {
         // Scripts get an entry for each source, whether it was copied or not.
-        Comparison.Rules rules =
-                new Comparison.Rules(attributes.checked(), false, false, commit.hasCopies(), output.json);
+        Rules rules = new Rules(attributes.checked(), false, false, commit.hasCopies(), output.json);
         try (TreeChange change = new TreeChange(this, options, directory, target, rules)) {
             // An older node gets every file.
             boolean unused = change.compare(list);
             int code = change.commit(commit, false, entry -> Commit.print(entry, this));
-            long unchanged = change.comparison().count(Action.UNCHANGED);
+            long unchanged = change.count(Action.UNCHANGED);
             if (output.json) {
-                Spool.Cursor<Step> steps = change.comparison().steps();
-                for (Step step = steps.next(); step != null; step = steps.next()) {
+                Spool.Cursor<Step<LocalFile>> steps = change.steps();
+                for (Step<LocalFile> step = steps.next(); step != null; step = steps.next()) {
                     if (step.action() == Action.UNCHANGED) {
                         Commit.print(Objects.requireNonNull(step.entry()), this);
                     }

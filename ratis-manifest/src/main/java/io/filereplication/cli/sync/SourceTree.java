@@ -4,15 +4,15 @@ import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.NameList;
+import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.LocalFileProto;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.nio.file.DirectoryIteratorException;
 import java.nio.file.DirectoryStream;
@@ -37,7 +37,7 @@ public final class SourceTree implements AutoCloseable {
     private final String below;
     private final Excludes excludes;
     private final Streams streams;
-    private final Spool<Source> sources = Spool.sorted(Source.CODEC, (a, b) -> a.path.compareTo(b.path));
+    private final Spool<LocalFile> sources = Spool.sorted(LocalFile.CODEC, (a, b) -> a.path.compareTo(b.path));
     private boolean followsLinks;
     private boolean trustsEmpty;
     private boolean isList;
@@ -59,30 +59,39 @@ public final class SourceTree implements AutoCloseable {
      *
      * @param position the number of the object in the list or in the walk
      */
-    record Source(FilePath path, Stamp stamp, Role role, long position) {
-        static final Spool.Codec<Source> CODEC = new Spool.Codec<>() {
-            @Override
-            public void write(Source source, DataOutput out) throws IOException {
-                Spool.writeBytes(source.path.toUtf8(), out);
-                source.stamp.write(out);
-                out.writeUTF(source.role.name());
-                out.writeLong(source.position);
-            }
+    public record LocalFile(FilePath path, Stamp stamp, Role role, long position) {
+        static final Spool.Codec<LocalFile, LocalFileProto> CODEC =
+                new Spool.Codec<>(LocalFileProto.parser(), LocalFile::message, LocalFile::of, LocalFile::heapBytes);
 
-            @Override
-            public Source read(DataInput in) throws IOException {
-                return new Source(
-                        FilePath.ofUtf8(Spool.readBytes(in)),
-                        Stamp.read(in),
-                        Role.valueOf(in.readUTF()),
-                        in.readLong());
-            }
+        LocalFileProto message() {
+            return LocalFileProto.newBuilder()
+                    .setPath(Operation.bytes(path))
+                    .setRole(role.ordinal())
+                    .setPosition(position)
+                    .setType(stamp.type())
+                    .setDevice(stamp.device())
+                    .setInode(stamp.inode())
+                    .setSizeBytes(stamp.sizeBytes())
+                    .setModifiedNanos(stamp.modifiedNanos())
+                    .setChangedNanos(stamp.changedNanos())
+                    .build();
+        }
 
-            @Override
-            public long heapBytes(Source source) {
-                return 140L + source.path.utf8Length();
-            }
-        };
+        static LocalFile of(LocalFileProto file) {
+            Stamp stamp = new Stamp(
+                    file.getType(),
+                    file.getDevice(),
+                    file.getInode(),
+                    file.getSizeBytes(),
+                    file.getModifiedNanos(),
+                    file.getChangedNanos());
+            return new LocalFile(
+                    Operation.path(file.getPath()), stamp, Role.values()[file.getRole()], file.getPosition());
+        }
+
+        long heapBytes() {
+            return 140L + path.utf8Length();
+        }
     }
 
     /** @param below the path in the cluster that gets the files: empty, or with a slash at its end */
@@ -258,7 +267,7 @@ public final class SourceTree implements AutoCloseable {
                 reject(path + " is a path that nodes keep for themselves");
                 return;
             }
-            sources.add(new Source(path, stamp, Role.FILE, visited));
+            sources.add(new LocalFile(path, stamp, Role.FILE, visited));
             files++;
         } catch (InvalidFilePathException e) {
             reject(String.valueOf(e.getMessage()));
@@ -291,7 +300,7 @@ public final class SourceTree implements AutoCloseable {
         } catch (InvalidFilePathException e) {
             return; // no registered file has this path
         }
-        sources.add(new Source(path, stamp, role, visited));
+        sources.add(new LocalFile(path, stamp, role, visited));
     }
 
     private void name(Path leftOut, String why) {
@@ -323,8 +332,8 @@ public final class SourceTree implements AutoCloseable {
         if (!Files.exists(root) || !Stamp.of(root).isSameInode(rootStamp)) {
             throw Commit.changed(root.toString(), "it is gone, or another directory");
         }
-        Spool.Cursor<Source> all = sources();
-        for (Source source = all.next(); source != null; source = all.next()) {
+        Spool.Cursor<LocalFile> all = sources();
+        for (LocalFile source = all.next(); source != null; source = all.next()) {
             if (source.role == Role.FILE && !Files.exists(file(source.path))) {
                 throw Commit.changed(file(source.path).toString(), "it is gone");
             }
@@ -332,7 +341,7 @@ public final class SourceTree implements AutoCloseable {
     }
 
     /** Returns true if the file of {@code source} still has its stamp. */
-    boolean isUnchanged(Source source) {
+    boolean isUnchanged(LocalFile source) {
         try {
             return Stamp.of(file(source.path)).equals(source.stamp);
         } catch (IOException e) {
@@ -341,16 +350,16 @@ public final class SourceTree implements AutoCloseable {
     }
 
     /** Returns the sources in path order. A name that a list repeats occurs once, with its first position. */
-    Spool.Cursor<Source> sources() throws IOException {
-        Spool.Cursor<Source> all = sources.read();
+    public Spool.Cursor<LocalFile> sources() throws IOException {
+        Spool.Cursor<LocalFile> all = sources.read();
         return !isList
                 ? all
                 : new Spool.Cursor<>() {
-                    private @Nullable Source last;
+                    private @Nullable LocalFile last;
 
                     @Override
-                    public @Nullable Source next() throws IOException {
-                        Source next = all.next();
+                    public @Nullable LocalFile next() throws IOException {
+                        LocalFile next = all.next();
                         while (next != null && last != null && next.path.equals(last.path)) {
                             next = all.next();
                         }

@@ -1,7 +1,5 @@
 package io.filereplication.cli.sync;
 
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -53,18 +51,5 @@ record Stamp(int type, long device, long inode, long sizeBytes, long modifiedNan
 
     boolean isSameInode(Stamp other) {
         return device == other.device && inode == other.inode;
-    }
-
-    void write(DataOutput out) throws IOException {
-        out.writeInt(type);
-        out.writeLong(device);
-        out.writeLong(inode);
-        out.writeLong(sizeBytes);
-        out.writeLong(modifiedNanos);
-        out.writeLong(changedNanos);
-    }
-
-    static Stamp read(DataInput in) throws IOException {
-        return new Stamp(in.readInt(), in.readLong(), in.readLong(), in.readLong(), in.readLong(), in.readLong());
     }
 }

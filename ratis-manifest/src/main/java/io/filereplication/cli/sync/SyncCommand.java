@@ -8,6 +8,8 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.cli.sync.DirectorySource.Rules;
+import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
@@ -97,7 +99,7 @@ public final class SyncCommand extends ControlCommand {
                     "'" + Paths.printable(target) + "' is no directory in the cluster: end it with '/', as in 'sync out"
                             + " sales/'");
         }
-        Comparison.Rules rules = new Comparison.Rules(
+        Rules rules = new Rules(
                 attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
@@ -105,7 +107,7 @@ public final class SyncCommand extends ControlCommand {
                         ExitCode.USAGE,
                         "The node's build is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
             }
-            long deleted = change.comparison().count(Action.DELETED, Action.UNSEEN);
+            long deleted = change.count(Action.DELETED, Action.UNSEEN);
             if (change.isSourceEmpty() && deleted > 0 && !isForced) {
                 throw new CommandFailure(
                         ExitCode.REFUSED,
@@ -118,7 +120,7 @@ public final class SyncCommand extends ControlCommand {
                 code = change.deleteFolders();
             }
             if (output.json || !output.quiet || isDryRun) {
-                printSteps(change.comparison());
+                printSteps(change);
                 printSummary(change);
             }
             change.printNotes();
@@ -129,9 +131,9 @@ public final class SyncCommand extends ControlCommand {
         }
     }
 
-    private void printSteps(Comparison comparison) throws IOException {
-        Spool.Cursor<Step> steps = comparison.steps();
-        for (Step step = steps.next(); step != null; step = steps.next()) {
+    private void printSteps(TreeChange change) throws IOException {
+        Spool.Cursor<Step<LocalFile>> steps = change.steps();
+        for (Step<LocalFile> step = steps.next(); step != null; step = steps.next()) {
             String action = switch (step.action()) {
                 case NEW -> "new";
                 case CHANGED -> "changed";
@@ -149,14 +151,13 @@ public final class SyncCommand extends ControlCommand {
     }
 
     private void printSummary(TreeChange change) {
-        Comparison comparison = change.comparison();
         Map<String, Object> totals = new LinkedHashMap<>();
-        totals.put("new", comparison.count(Action.NEW));
-        totals.put("changed", comparison.count(Action.CHANGED));
-        totals.put("unchanged", comparison.count(Action.UNCHANGED, Action.AGAIN));
-        totals.put("deleted", comparison.count(Action.DELETED, Action.IN_THE_WAY));
+        totals.put("new", change.count(Action.NEW));
+        totals.put("changed", change.count(Action.CHANGED));
+        totals.put("unchanged", change.count(Action.UNCHANGED, Action.AGAIN));
+        totals.put("deleted", change.count(Action.DELETED, Action.IN_THE_WAY));
         if (output.json) {
-            totals.put("stay", comparison.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
+            totals.put("stay", change.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
             totals.put("hashed", change.hashedFiles());
             totals.put("dry_run", isDryRun);
             streams.out().println(result(totals));

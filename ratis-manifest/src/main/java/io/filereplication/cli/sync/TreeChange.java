@@ -13,11 +13,14 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.Spool;
+import io.filereplication.cli.session.proto.Spooled.StepProto;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.Comparison.Step;
-import io.filereplication.cli.sync.SourceTree.Source;
+import io.filereplication.cli.sync.DirectorySource.Rules;
+import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.client.S3Files;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -27,12 +30,16 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** Brings a directory into the cluster, for {@code sync} and {@code put}: first {@link #compare}, then {@link #commit}. Not thread-safe. */
@@ -42,18 +49,38 @@ final class TreeChange implements AutoCloseable {
 
     private static final int NAMED_FILES = 10;
 
+    static final Spool.Codec<Step<LocalFile>, StepProto> STEPS = new Spool.Codec<>(
+            StepProto.parser(),
+            TreeChange::message,
+            step -> new Step<>(
+                    Action.values()[step.getAction()],
+                    step.getPosition(),
+                    Operation.path(step.getPath()),
+                    step.hasSource() ? LocalFile.of(step.getSource()) : null,
+                    step.hasEntry() ? ManifestCodec.entry(step.getEntry()) : null,
+                    step.getSha256().isEmpty()
+                            ? null
+                            : Sha256.of(step.getSha256().toByteArray())),
+            step -> 100
+                    + (step.source() == null ? 0 : step.source().heapBytes())
+                    + (step.entry() == null ? 0 : Registered.heapBytes(step.entry())));
+
     private final ControlCommand command;
     private final TreeOptions options;
-    private final Comparison.Rules rules;
+    private final Rules rules;
     private final SourceTree tree;
     private final DigestCache cache;
     private final Progress progress;
-    private final SourceDigests digests;
-    private final Comparison comparison;
+    private final DirectorySource source;
+    private final Spool<Step<LocalFile>> steps = Spool.sorted(
+            STEPS,
+            Comparator.<Step<LocalFile>>comparingLong(Step::position)
+                    .thenComparing(step -> step.action() != Action.IN_THE_WAY));
+    private final Map<Action, Long> counts = new EnumMap<>(Action.class);
     private @Nullable Inventory inventory;
 
     /** @param target a path in the cluster that ends with a slash; the slash alone is the top */
-    TreeChange(ControlCommand command, TreeOptions options, String directory, String target, Comparison.Rules rules)
+    TreeChange(ControlCommand command, TreeOptions options, String directory, String target, Rules rules)
             throws CommandFailure {
         this.command = command;
         this.options = options;
@@ -62,8 +89,24 @@ final class TreeChange implements AutoCloseable {
                 Path.of(directory), target.equals("/") ? "" : target, options.excludes(), command.streams);
         cache = new DigestCache(options.cacheDirectory(), tree, Instant.now());
         progress = command.output.progress(command.streams);
-        digests = new SourceDigests(tree, cache, command.node, progress);
-        comparison = new Comparison(tree, digests, rules);
+        source = new DirectorySource(tree, rules, cache, command.node, progress);
+    }
+
+    private static StepProto message(Step<LocalFile> step) {
+        StepProto.Builder message = StepProto.newBuilder()
+                .setAction(step.action().ordinal())
+                .setPosition(step.position())
+                .setPath(Operation.bytes(step.path()));
+        if (step.source() != null) {
+            message.setSource(step.source().message());
+        }
+        if (step.entry() != null) {
+            message.setEntry(ManifestCodec.message(step.entry()));
+        }
+        if (step.sha256() != null) {
+            message.setSha256(ByteString.copyFrom(step.sha256().toBytes()));
+        }
+        return message.build();
     }
 
     /**
@@ -79,9 +122,9 @@ final class TreeChange implements AutoCloseable {
             if (tree.files() == 0) {
                 return true;
             }
-            Spool.Cursor<Source> few = tree.files() <= Inventory.MAX_PATHS ? tree.sources() : () -> null;
-            for (Source source = few.next(); source != null; source = few.next()) {
-                paths.add(source.path());
+            Spool.Cursor<LocalFile> few = tree.files() <= Inventory.MAX_PATHS ? tree.sources() : () -> null;
+            for (LocalFile file = few.next(); file != null; file = few.next()) {
+                paths.add(file.path());
             }
         }
         inventory = new Inventory(command, tree.prefix(), paths, true);
@@ -90,13 +133,29 @@ final class TreeChange implements AutoCloseable {
                 tree.walk(options.followsLinks, rules.trustsEmpty(), progress);
             }
             Spool.Cursor<Registered> registered = inventory.await();
-            comparison.run(registered == null ? () -> null : registered);
+            new Comparison<>(source, this::add)
+                    .run(tree.sources()::next, registered == null ? () -> null : registered::next);
+            tree.requireNoneRejected();
             return registered != null;
         }
     }
 
-    Comparison comparison() {
-        return comparison;
+    private void add(Step<LocalFile> step) throws IOException {
+        counts.merge(step.action(), 1L, Long::sum);
+        if (step.action() != Action.UNCHANGED || rules.listsUnchanged()) {
+            steps.add(step);
+        }
+    }
+
+    long count(Action... actions) {
+        return Arrays.stream(actions)
+                .mapToLong(action -> counts.getOrDefault(action, 0L))
+                .sum();
+    }
+
+    /** Returns the steps in the order of their positions. */
+    Spool.Cursor<Step<LocalFile>> steps() throws IOException {
+        return steps.read();
     }
 
     boolean isSourceEmpty() {
@@ -104,7 +163,7 @@ final class TreeChange implements AutoCloseable {
     }
 
     long hashedFiles() {
-        return digests.hashedFiles();
+        return source.hashedFiles();
     }
 
     /**
@@ -116,14 +175,14 @@ final class TreeChange implements AutoCloseable {
      */
     int commit(Commit commit, boolean isConditional, Spool.Sink<FileEntry> registered)
             throws CommandFailure, IOException, InterruptedException {
-        if (comparison.count(Action.NEW, Action.CHANGED, Action.AGAIN, Action.DELETED, Action.IN_THE_WAY) == 0) {
+        if (count(Action.NEW, Action.CHANGED, Action.AGAIN, Action.DELETED, Action.IN_THE_WAY) == 0) {
             return ExitCode.OK.number();
         }
         try (Parts parts = tree.isList() ? Parts.inGivenOrder() : Parts.inSafeOrder()) {
             try (progress) {
                 plan(parts, isConditional);
             }
-            if (comparison.count(Action.DELETED, Action.IN_THE_WAY) > 0) {
+            if (count(Action.DELETED, Action.IN_THE_WAY) > 0) {
                 tree.requireStillThere();
             }
             Spool.Sink<FileEntry> entries = entry -> {
@@ -142,7 +201,7 @@ final class TreeChange implements AutoCloseable {
     int preview() throws CommandFailure, IOException {
         try (Parts parts = Parts.inSafeOrder()) {
             try (progress) {
-                if (comparison.count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
+                if (count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
                     plan(parts, true);
                 }
             }
@@ -153,7 +212,7 @@ final class TreeChange implements AutoCloseable {
     private void requireNoOtherWriter() throws CommandFailure, IOException, InterruptedException {
         FilePath changed;
         try (Inventory after = new Inventory(command, tree.prefix(), List.of(), false)) {
-            changed = comparison.changedByOthers(
+            changed = changedByOthers(
                     Objects.requireNonNull(Objects.requireNonNull(inventory).await()),
                     Objects.requireNonNull(after.await()));
         } catch (CommandFailure e) {
@@ -172,14 +231,58 @@ final class TreeChange implements AutoCloseable {
         }
     }
 
+    /**
+     * Returns a path that differs from the source although it needed no step, or null.
+     *
+     * @param before the inventory that {@link #compare} has compared
+     * @param after a later inventory
+     */
+    private @Nullable FilePath changedByOthers(Spool.Cursor<Registered> before, Spool.Cursor<Registered> after)
+            throws IOException {
+        try (Spool<Step<LocalFile>> byPath = Spool.sorted(STEPS, Comparator.comparing(Step::path))) {
+            Spool.Cursor<Step<LocalFile>> own = steps.read();
+            for (Step<LocalFile> step = own.next(); step != null; step = own.next()) {
+                byPath.add(step);
+            }
+            own = byPath.read();
+            Step<LocalFile> step = own.next();
+            Registered old = before.next();
+            Registered now = after.next();
+            while (old != null || now != null) {
+                int order = old == null ? 1 : now == null ? -1 : old.path().compareTo(now.path());
+                FilePath path = Objects.requireNonNull(order <= 0 ? old : now).path();
+                while (step != null && step.path().compareTo(path) < 0) {
+                    step = own.next();
+                }
+                boolean differs =
+                        order > 0 ? rules.deletes() && !tree.isExcluded(path) : order < 0 || !isEqual(old, now);
+                if (differs
+                        && !source.isMarkerOfS3(path)
+                        && (step == null || !step.path().equals(path))) {
+                    return path;
+                }
+                old = order <= 0 ? before.next() : old;
+                now = order >= 0 ? after.next() : now;
+            }
+            return null;
+        }
+    }
+
+    private static boolean isEqual(@Nullable Registered a, @Nullable Registered b) {
+        return a != null
+                && b != null
+                && a.entry().hasContent(b.entry().sha256(), b.entry().sizeBytes())
+                && a.entry().attributes().equals(b.entry().attributes());
+    }
+
     private void plan(Parts parts, boolean isConditional) throws CommandFailure, IOException {
         FormerPaths former = new FormerPaths();
-        Spool.Cursor<Step> steps = comparison.steps();
-        for (Step step = steps.next(); step != null; step = steps.next()) {
+        Spool.Cursor<Step<LocalFile>> all = steps();
+        for (Step<LocalFile> step = all.next(); step != null; step = all.next()) {
             former.add(step.entry());
         }
-        steps = comparison.steps();
-        for (Step step = steps.next(); step != null; step = steps.next()) {
+        all = steps();
+        for (Step<LocalFile> step = all.next(); step != null; step = all.next()) {
             if (step.action().puts() || step.action().deletes()) {
                 Operation operation = step.action().puts() ? put(step, former) : delete(step);
                 parts.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
@@ -187,11 +290,10 @@ final class TreeChange implements AutoCloseable {
         }
     }
 
-    private Operation put(Step step, FormerPaths former) throws CommandFailure, IOException {
-        Source source = Objects.requireNonNull(step.source());
-        long sizeBytes = source.stamp().sizeBytes();
-        Sha256 sha256 =
-                step.sha256() == null && former.sizes.contains(sizeBytes) ? digests.hash(source) : step.sha256();
+    private Operation put(Step<LocalFile> step, FormerPaths former) throws CommandFailure, IOException {
+        LocalFile file = Objects.requireNonNull(step.source());
+        long sizeBytes = file.stamp().sizeBytes();
+        Sha256 sha256 = step.sha256() == null && former.sizes.contains(sizeBytes) ? source.hash(file) : step.sha256();
         FileEntry entry = step.entry();
         FileEntry equal = sha256 != null && entry != null && entry.hasContent(sha256, sizeBytes) ? entry : null;
         Operation put = Operation.put(
@@ -242,7 +344,7 @@ final class TreeChange implements AutoCloseable {
         return !Files.isDirectory(tree.file(directory)) && !tree.isExcluded(FilePath.of(directory + "/_"));
     }
 
-    private Operation delete(Step step) throws CommandFailure {
+    private Operation delete(Step<LocalFile> step) throws CommandFailure {
         Path file = tree.file(step.path());
         if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS) && hasExactName(file)) {
             // A walk can miss a file that is renamed meanwhile.
@@ -273,13 +375,13 @@ final class TreeChange implements AutoCloseable {
                     Action.UNSEEN,
                     "because the source has a directory without files there (mount the volume, remove that directory, or add --delete-emptied)");
         }
-        if (comparison.count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
+        if (count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
             command.streams.err().println("Left out: the modes, owners and times of the files");
         }
     }
 
     private void name(Action action, String why) throws IOException {
-        long count = comparison.count(action);
+        long count = count(action);
         if (count == 0) {
             return;
         }
@@ -287,8 +389,8 @@ final class TreeChange implements AutoCloseable {
                 .err()
                 .println((count == 1 ? "1 registered file stays, " : count + " registered files stay, ") + why + ":");
         int named = 0;
-        Spool.Cursor<Step> steps = comparison.steps();
-        for (Step step = steps.next(); step != null && named < NAMED_FILES; step = steps.next()) {
+        Spool.Cursor<Step<LocalFile>> all = steps();
+        for (Step<LocalFile> step = all.next(); step != null && named < NAMED_FILES; step = all.next()) {
             if (step.action() == action) {
                 command.streams.err().println("  " + step.path());
                 named++;
@@ -305,7 +407,7 @@ final class TreeChange implements AutoCloseable {
         try (Inventory received = inventory;
                 tree;
                 cache;
-                comparison) {
+                steps) {
             try {
                 cache.save();
             } catch (IOException e) {

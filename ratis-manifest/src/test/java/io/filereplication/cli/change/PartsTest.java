@@ -28,6 +28,15 @@ class PartsTest {
     }
 
     @Test
+    void operationsSurviveTheFileOfASpool() throws Exception {
+        List<Operation> operations = List.of(
+                Operation.put(Operation.Kind.PUT_FOUND, "/ä", 5, FilePath.of("ä/b"), Map.of("k", "v")),
+                Operation.delete(FilePath.of("c")).inTheWay());
+
+        assertThat(SpoolTest.spilled(Operation.CODEC, operations)).isEqualTo(operations);
+    }
+
+    @Test
     void dataComeBeforeLogsMarkersAndDeletes() throws Exception {
         try (Parts parts = Parts.inSafeOrder()) {
             parts.add(delete("old/data"));

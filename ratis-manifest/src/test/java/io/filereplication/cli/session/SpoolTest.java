@@ -2,34 +2,19 @@ package io.filereplication.cli.session;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.DataInput;
-import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Random;
+import org.apache.ratis.thirdparty.com.google.protobuf.Int32Value;
 import org.junit.jupiter.api.Test;
 
 public class SpoolTest {
     private static final List<Integer> ITEMS =
             new Random(1).ints(20_500, 0, 100_000).boxed().toList();
-    private static final Spool.Codec<Integer> CODEC = new Spool.Codec<>() {
-        @Override
-        public void write(Integer item, DataOutput out) throws IOException {
-            out.writeInt(item);
-        }
-
-        @Override
-        public Integer read(DataInput in) throws IOException {
-            return in.readInt();
-        }
-
-        @Override
-        public long heapBytes(Integer item) {
-            return 1;
-        }
-    };
+    private static final Spool.Codec<Integer, Int32Value> CODEC =
+            new Spool.Codec<>(Int32Value.parser(), Int32Value::of, Int32Value::getValue, item -> 1);
 
     public static <T> List<T> all(Spool.Cursor<T> cursor) throws IOException {
         List<T> items = new ArrayList<>();
@@ -37,6 +22,16 @@ public class SpoolTest {
             items.add(item);
         }
         return items;
+    }
+
+    /** Returns {@code items} after they were in the file of a spool. */
+    public static <T> List<T> spilled(Spool.Codec<T, ?> codec, List<T> items) throws IOException {
+        try (Spool<T> spool = new Spool<>(codec, null, 0)) {
+            for (T item : items) {
+                spool.add(item);
+            }
+            return all(spool.read());
+        }
     }
 
     @Test

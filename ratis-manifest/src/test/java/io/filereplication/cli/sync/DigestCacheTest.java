@@ -4,13 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.NodeOption;
+import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.SpoolTest;
-import io.filereplication.cli.sync.SourceTree.Source;
+import io.filereplication.cli.sync.Comparison.Action;
+import io.filereplication.cli.sync.Comparison.Step;
+import io.filereplication.cli.sync.SourceTree.LocalFile;
 import java.io.ByteArrayInputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -22,6 +29,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -60,7 +68,7 @@ class DigestCacheTest {
     private void learn(SourceTree tree, Instant begun) throws Exception {
         try (tree;
                 DigestCache cache = new DigestCache(caches, tree, begun)) {
-            for (Source each : SpoolTest.all(tree.sources())) {
+            for (LocalFile each : SpoolTest.all(tree.sources())) {
                 cache.learn(each.path(), Sha256.OF_EMPTY);
             }
             cache.save();
@@ -71,7 +79,7 @@ class DigestCacheTest {
         List<String> known = new ArrayList<>();
         try (SourceTree tree = tree("");
                 DigestCache cache = new DigestCache(caches, tree, later)) {
-            for (Source each : SpoolTest.all(tree.sources())) {
+            for (LocalFile each : SpoolTest.all(tree.sources())) {
                 if (cache.find(each) != null) {
                     known.add(each.path().value());
                 }
@@ -154,14 +162,38 @@ class DigestCacheTest {
     }
 
     @Test
+    void stepsSurviveTheFileOfASpool() throws Exception {
+        FilePath path = FilePath.of("ä/b");
+        LocalFile file = new LocalFile(path, new Stamp(1, 2, 3, 4, -5, 6), SourceTree.Role.LEFT_OUT, 7);
+        FileEntry entry = new FileEntry(
+                path,
+                Sha256.OF_EMPTY,
+                0,
+                NodeId.of("n1"),
+                Instant.EPOCH,
+                Attributes.of(Map.of("k", "v")),
+                new Lsn(1, 2),
+                new Lsn(1, 3));
+        List<Step<LocalFile>> steps = List.of(
+                new Step<>(Action.UNSEEN, 8, path, file, entry, Sha256.OF_EMPTY),
+                new Step<>(Action.NEW, 0, path, null, null, null));
+
+        assertThat(SpoolTest.spilled(TreeChange.STEPS, steps)).isEqualTo(steps);
+        assertThat(SpoolTest.spilled(Registered.CODEC, List.of(new Registered(entry, true))))
+                .containsExactly(new Registered(entry, true));
+    }
+
+    @Test
     void aSourceThatVanishesAfterTheWalkHasChanged() throws Exception {
         try (SourceTree tree = tree("");
                 DigestCache cache = new DigestCache(null, tree, later)) {
-            Source first = SpoolTest.all(tree.sources()).get(0);
+            LocalFile first = SpoolTest.all(tree.sources()).get(0);
             Files.delete(tree.file(FilePath.of("a")));
 
+            var rules = new DirectorySource.Rules(Attributes.NONE, false, false, false, false);
             assertThatThrownBy(tree::requireStillThere).hasMessageContaining("/a has changed");
-            assertThatThrownBy(() -> new SourceDigests(tree, cache, new NodeOption(), Progress.NONE).hash(first))
+            assertThatThrownBy(
+                            () -> new DirectorySource(tree, rules, cache, new NodeOption(), Progress.NONE).hash(first))
                     .hasMessageContaining("/a has changed");
         }
     }

@@ -361,7 +361,7 @@ class SyncCommandTest {
                 "--exclude=*.tmp",
                 "--cache",
                 home.resolve("cache").toString());
-        Comparison.Rules rules = new Comparison.Rules(Attributes.NONE, true, false, false, false);
+        DirectorySource.Rules rules = new DirectorySource.Rules(Attributes.NONE, true, false, false, false);
         try (TreeChange change = new TreeChange(command, options, source.toString(), prefix, rules)) {
             assertThat(change.compare(null)).isTrue();
             meanwhile.run();
