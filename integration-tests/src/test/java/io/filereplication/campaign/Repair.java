@@ -3,6 +3,7 @@ package io.filereplication.campaign;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
+import io.filereplication.Problem.Code;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.campaign.Ledger.Outcome;
@@ -304,7 +305,8 @@ final class Repair {
 
     private boolean hasNoProblems() throws InterruptedException, IOException {
         for (Machine machine : cluster.running()) {
-            if (says(machine, "--accept")) {
+            if (machine.status().problemDetails().stream()
+                    .anyMatch(problem -> problem.code() == Code.HISTORY_MISMATCH)) {
                 diary.accept("accept the manifest on " + machine.describe());
                 boolean unused = succeeds(machine.node().group().acceptManifestAsync());
             }

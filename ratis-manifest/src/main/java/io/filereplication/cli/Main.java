@@ -39,6 +39,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.function.Supplier;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -66,8 +67,6 @@ public final class Main {
     private static @Nullable Logger grpcLog;
 
     /** The message of picocli for a command line without a command. */
-    private static final String NO_COMMAND = "Missing required subcommand";
-
     private Main() {}
 
     public static void main(String[] args) {
@@ -225,7 +224,7 @@ public final class Main {
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {
             CommandLine command = e.getCommandLine();
-            if (String.valueOf(e.getMessage()).equals(NO_COMMAND)) {
+            if (lacksSubcommand(e)) {
                 // The exit code still tells a script that nothing was done.
                 command.usage(command.getErr());
             } else {
@@ -240,6 +239,13 @@ public final class Main {
                 .exitCodeListHeading("%nExit codes:%n")
                 .exitCodeList(exitCodes());
         return all;
+    }
+
+    /** Picocli has no type for this failure. Its other failures have a subtype, an argument, or a command that can run. */
+    private static boolean lacksSubcommand(CommandLine.ParameterException e) {
+        return e.getClass() == CommandLine.ParameterException.class
+                && e.getArgSpec() == null
+                && !(e.getCommandLine().getCommand() instanceof Callable);
     }
 
     private static Map<String, String> exitCodes() {

@@ -324,7 +324,7 @@ public final class TrashRequests {
             }
             if (node.files().distrust() != null) {
                 // Its trash may have the only copies of the former history's files.
-                return incomplete("it has files of another history, which stay until 'verify --accept'");
+                return incomplete("it has files of another history, which stay until its manifest is accepted");
             }
             String path = request.getPath();
             Removals removals = new Removals(

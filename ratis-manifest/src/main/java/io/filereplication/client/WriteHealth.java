@@ -1,6 +1,9 @@
 package io.filereplication.client;
 
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.StorageException;
+import io.filereplication.status.LocalStatus;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.time.Ticker;
@@ -21,12 +24,14 @@ public final class WriteHealth {
     /** Without another attempt, failed puts are reported for this long, because nothing shows a repair. */
     private static final Duration MEMORY = Duration.ofSeconds(30);
 
+    private static final String WRITES_FAIL = "Writes fail: ";
+
     private final Writer writer;
     private final Ticker time;
 
     // Guarded by this object.
     /** The last failure since the last successful put, or null. */
-    private @Nullable String cause;
+    private @Nullable Problem cause;
 
     private long firstNanos;
     private long lastNanos;
@@ -37,7 +42,11 @@ public final class WriteHealth {
     }
 
     /** Records that a put has failed, or makes no progress. */
-    public synchronized void putFailed(String why) {
+    public void putFailed(String why) {
+        putFailed(Code.WRITES_FAIL.problem(WRITES_FAIL + why));
+    }
+
+    private synchronized void putFailed(Problem why) {
         long now = time.nanoTime();
         if (cause == null || now - lastNanos >= MEMORY.toNanos()) {
             firstNanos = now;
@@ -49,7 +58,7 @@ public final class WriteHealth {
     /** Records a failure of this node's disk, and returns it. */
     StorageException diskFailed(StorageException failure) {
         if (failure.kind() == StorageException.Kind.NO_ROOM) {
-            putFailed("the files do not fit on this disk. Free some space");
+            putFailed(LocalStatus.diskFull(WRITES_FAIL + "the files"));
         } else if (failure.kind() == StorageException.Kind.FAILED) {
             putFailed("this disk fails: " + failure.getMessage());
         }
@@ -84,18 +93,18 @@ public final class WriteHealth {
         cause = null;
     }
 
-    /** A sentence with the cause, while writes fail. */
-    public Optional<String> problem() {
+    /** The cause, while writes fail. */
+    public Optional<Problem> problem() {
         Duration waited = writer.stalledFor();
         if (waited.compareTo(MIN_OUTAGE) >= 0) {
-            return Optional.of("Writes fail: the log has taken no entry of this node for " + waited.toSeconds()
-                    + " s. Check that there is a leader, and that this node can connect to it");
+            return Optional.of(Code.WRITES_FAIL.problem(WRITES_FAIL + "the log has taken no entry of this node for "
+                    + waited.toSeconds() + " s. Check that there is a leader, and that this node can connect to it"));
         }
         synchronized (this) {
             boolean isFailing = cause != null
                     && lastNanos - firstNanos >= MIN_OUTAGE.toNanos()
                     && time.nanoTime() - lastNanos < MEMORY.toNanos();
-            return isFailing ? Optional.of("Writes fail: " + cause) : Optional.empty();
+            return isFailing ? Optional.ofNullable(cause) : Optional.empty();
         }
     }
 }

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import java.util.Collection;
@@ -26,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Bootstrap {
     /** The standing of a listener until it has caught up for the first time. */
-    static final Standing NEW_LISTENER = new Standing(Kind.RECOVERING, "");
+    static final Standing NEW_LISTENER = new Standing(Kind.RECOVERING, null);
 
     private final NodeId self;
     private final Set<NodeId> others;
@@ -67,15 +69,17 @@ final class Bootstrap {
     Standing decide(boolean isTimedOut) {
         Optional<MemberLog> witness = find(reply -> reply.hasLeader() && wasMember(reply));
         if (witness.isPresent() && isListener && !witness.get().hasRequester()) {
-            return new Standing(
-                    Kind.LOST,
+            return Standing.lost(
+                    Code.ROLE_DIFFERS,
+                    self,
                     "This node is to be a listener, but the group began with " + self + " as a voter, as "
-                            + witness.get().id() + " confirms. Run 'member remove " + self
-                            + "' on a member, and start this node again");
+                            + witness.get().id() + " confirms. Remove " + self
+                            + " from the group (changeMembers), and start this node again");
         }
         if (witness.isPresent()) {
-            return new Standing(
-                    Kind.LOST,
+            return Standing.lost(
+                    Code.LOG_LOST,
+                    self,
                     "The Raft directory is empty, but " + self + " has been a member of this group before, as "
                             + witness.get().id() + " confirms. A node that lost its log must not vote again: "
                             + Standing.newId(self));
@@ -87,7 +91,7 @@ final class Bootstrap {
         }
         Optional<MemberLog> without = find(reply -> !isIn(reply));
         if (without.isPresent()) {
-            return new Standing(Kind.ABSENT, isListed ? notAMember(without.get()) : "");
+            return new Standing(Kind.ABSENT, isListed ? notAMember(without.get()) : null);
         }
         // Without a timeout, because Ratis counts no vote of an empty log for a candidate with committed entries. This
         // node could only elect another empty one.
@@ -105,7 +109,7 @@ final class Bootstrap {
     /** No member that responds has a history. */
     private Standing newGroup(boolean isTimedOut) {
         if (!isListed) {
-            return new Standing(Kind.ABSENT, "");
+            return new Standing(Kind.ABSENT, null);
         }
         List<NodeId> different = others.stream()
                 .filter(member -> responses.containsKey(member) && hasOtherList(responses.get(member)))
@@ -113,6 +117,8 @@ final class Bootstrap {
                 .toList();
         if (!different.isEmpty()) {
             return waiting(
+                    Code.AWAITING_GROUP,
+                    different,
                     "waits, because " + LogIdentity.names(different) + (different.size() == 1 ? " lists" : " list")
                             + " other members (node.peers). A listener (node.role) does so too: the first list names only voters");
         }
@@ -123,14 +129,19 @@ final class Bootstrap {
         }
         String names = LogIdentity.names(silent);
         if (formerHistory != null) {
-            return waiting("waits for the answer of " + names
-                    + ", where the group may still exist: start the members that are down, or take those that are lost for good"
-                    + " off the list (node.peers)");
+            return waiting(
+                    Code.AWAITING_GROUP,
+                    silent,
+                    "waits for the answer of " + names
+                            + ", where the group may still exist: start the members that are down, or take those that are lost for good"
+                            + " off the list (node.peers)");
         }
         // The listed members can bootstrap without silent ones, because a quorum of them must vote.
         return !joins && isTimedOut
-                ? new Standing(Kind.VOTING, "no answer from " + names + ": the group goes on with the others")
-                : waiting("waits for the answer of " + names);
+                ? new Standing(
+                        Kind.VOTING,
+                        Code.MEMBER_SILENT.problem("no answer from " + names + ": the group goes on with the others"))
+                : waiting(Code.AWAITING_GROUP, silent, "waits for the answer of " + names);
     }
 
     /** Returns the first matching response of a member that has a history. */
@@ -168,30 +179,35 @@ final class Bootstrap {
         return reply != null && !reply.members().isEmpty() && !isIn(reply);
     }
 
-    private Standing waiting(String reason) {
-        return new Standing(
-                Kind.WAITING,
-                (formerHistory == null
-                                ? "This node starts for the first time, and "
-                                : "The Raft directory is empty, but this node had a log. It ")
-                        + reason);
+    private Standing waiting(Code code, Collection<NodeId> awaited, String reason) {
+        String subject = formerHistory == null
+                ? "This node starts for the first time, and "
+                : "The Raft directory is empty, but this node had a log. It ";
+        return new Standing(Kind.WAITING, code.problem(subject + reason).with("members", awaited));
     }
 
     private Standing awaitLeader(MemberLog reply) {
-        return waiting(
-                reply.hasLeader()
-                        ? "waits, because " + reply.id()
+        return reply.hasLeader()
+                ? waiting(
+                        Code.MEMBER_TOO_OLD,
+                        List.of(reply.id()),
+                        "waits, because " + reply.id()
                                 + " has an older build, and cannot tell if this node has lost its log. Upgrade "
-                                + reply.id() + ", or start this node without --join if it is new"
-                        : "waits until the group of " + reply.id()
+                                + reply.id() + ", or start this node without joining (setJoining) if it is new")
+                : waiting(
+                        Code.AWAITING_LEADER,
+                        List.of(reply.id()),
+                        "waits until the group of " + reply.id()
                                 + " has a leader, because the log of this node may be lost. Start the"
-                                + " members that are down. If a quorum is lost for good, run 'member recover' on a member that has its log");
+                                + " members that are down. If a quorum is lost for good, recover a member that has its log");
     }
 
-    private String notAMember(MemberLog reply) {
-        return reply.id() + " has this group already, and " + self + " is not one of its members ("
-                + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
-                + "): start this node with --join, and they add it. To decide yourself, let it list only itself, and run 'member add' on "
-                + reply.id();
+    private Problem notAMember(MemberLog reply) {
+        return Code.NOT_A_MEMBER
+                .problem(reply.id() + " has this group already, and " + self + " is not one of its members ("
+                        + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
+                        + "): let this node join (setJoining). To decide yourself, let it list only itself, and add it on "
+                        + reply.id() + " (changeMembers)")
+                .with("node", self);
     }
 }

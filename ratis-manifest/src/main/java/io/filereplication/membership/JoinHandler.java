@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class JoinHandler {
     private static final Logger LOG = LoggerFactory.getLogger(JoinHandler.class);
-    private static final String ADDED = "it is a member";
+
     /**
      * A member is gone when another node has its address for this long. The group waits, because a member may come back after all, for
      * example when its disk was not mounted in time. And a node that loses its disk at each start is never added.
@@ -48,6 +48,7 @@ public final class JoinHandler {
 
     private String state = "";
     private boolean isWorking;
+    private boolean isAdded;
 
     /** The group that nodes join. */
     public interface Group {
@@ -86,7 +87,7 @@ public final class JoinHandler {
             time.executeSoon(() -> add(requester));
         }
         // A node that was added learns of it from its log, and has nothing to warn about meanwhile.
-        JoinReply reply = new JoinReply(state, isWorking || state.equals(ADDED));
+        JoinReply reply = new JoinReply(state, isWorking || isAdded);
         if (!isWorking) {
             // The node has heard the result. Its next request is a new one.
             joining = null;
@@ -94,23 +95,27 @@ public final class JoinHandler {
         return reply;
     }
 
-    private synchronized void state(String now, boolean goesOn) {
+    private synchronized void progress(String now) {
         state = now;
-        isWorking = goesOn;
+    }
+
+    private synchronized void end(String result, boolean hasSucceeded) {
+        state = result;
+        isWorking = false;
+        isAdded = hasSucceeded;
     }
 
     private void add(RaftPeer requester) {
         String result = "it failed, see its log";
+        boolean hasSucceeded = false;
         try {
             group.prove(requester);
             List<RaftPeerId> gone = othersAt(requester);
             if (!gone.isEmpty()) {
-                state(
-                        "it waits " + GONE.toSeconds() + " s, and then removes " + gone + ", which had this address",
-                        true);
+                progress("it waits " + GONE.toSeconds() + " s, and then removes " + gone + ", which had this address");
                 time.sleep(GONE);
             }
-            List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, reason -> state(reason, true));
+            List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, this::progress);
             log.info(
                     LOG,
                     "added {}{} at {}, which asked for it{}; voters: {}",
@@ -119,14 +124,15 @@ public final class JoinHandler {
                     requester.getAddress(),
                     gone.isEmpty() ? "" : ", in place of " + gone,
                     voters.stream().map(RaftPeer::getId).toList());
-            result = ADDED;
+            result = "it is a member";
+            hasSucceeded = true;
         } catch (IOException | IllegalArgumentException e) {
             result = Reasons.of(e);
             log.failure(LOG, "did not add {}, which asked for it: {}", requester.getId(), result);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            state(result, false);
+            end(result, hasSucceeded);
         }
     }
 

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
@@ -40,7 +42,7 @@ public final class Joining {
     private final NodeLog log;
     private volatile boolean isStopped;
     private final AtomicBoolean isStarted = new AtomicBoolean();
-    private volatile Optional<String> problem = Optional.empty();
+    private volatile Optional<Problem> problem = Optional.empty();
 
     /**
      * @param marker the file that exists while this node waits to be added
@@ -63,8 +65,8 @@ public final class Joining {
         this.log = log;
     }
 
-    /** A sentence for an operator while this node is no member. */
-    public Optional<String> problem() {
+    /** The state of the request while this node is no member. */
+    public Optional<Problem> problem() {
         return isStopped || isMember.getAsBoolean() ? Optional.empty() : problem;
     }
 
@@ -121,7 +123,7 @@ public final class Joining {
                 .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
                 .handle((reply, failure) -> {
                     boolean isWorking = reply != null && reply.isWorking();
-                    note(sentence(member, reply, failure), isWorking);
+                    note(member, reply, failure);
                     int next = isWorking ? number : number + 1;
                     time.executeAfter(PAUSE, () -> send(next));
                     return null;
@@ -138,21 +140,23 @@ public final class Joining {
         }
     }
 
-    private static String sentence(NodeId member, @Nullable JoinReply reply, @Nullable Throwable failure) {
+    private void note(NodeId member, @Nullable JoinReply reply, @Nullable Throwable failure) {
+        Code code = Code.JOINING;
+        String reason;
         if (reply == null) {
-            return member + " does not answer: " + Reasons.of(failure);
+            reason = member + " does not answer: " + Reasons.of(failure);
+        } else if (reply.state().isEmpty()) {
+            code = Code.MEMBER_TOO_OLD;
+            reason = member
+                    + " has an older build that cannot add this node by itself: upgrade it, or add this node on a member (changeMembers)";
+        } else {
+            reason = member + " says: " + reply.state();
         }
-        return reply.state().isEmpty()
-                ? member
-                        + " has an older build that cannot add this node by itself: upgrade it, or run 'member add' on a member"
-                : member + " says: " + reply.state();
-    }
-
-    private void note(String reason, boolean isWorking) {
-        Optional<String> next = Optional.of("This node waits until the group adds it. " + reason);
+        Optional<Problem> next = Optional.of(code.problem("This node waits until the group adds it. " + reason)
+                .with("members", member));
         if (!problem.equals(next)) {
             problem = next;
-            if (isWorking) {
+            if (reply != null && reply.isWorking()) {
                 log.info(LOG, "joins: {}", reason);
             } else {
                 log.failure(LOG, "is not a member yet: {}", reason);

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberLog;
@@ -286,23 +288,27 @@ public final class LogIdentity {
         return conflict != null && !conflict.isSilent();
     }
 
-    /** Sentences for an operator about members with another log. */
-    public List<String> problems() {
-        List<String> problems = new ArrayList<>();
+    /** Reports the members with another log. */
+    public List<Problem> problems() {
+        List<Problem> problems = new ArrayList<>();
         List<NodeId> others = reported(false);
         if (!others.isEmpty()) {
-            problems.add(names(others) + (others.size() == 1 ? " belongs" : " belong")
-                    + " to another history of this group: the group was recovered or begun twice. Neither side takes votes or log"
-                    + " entries of the other. Choose one history. On each node of the other, move the Raft directory away, and"
-                    + " start it with --join, or use 'member add'");
+            problems.add(Code.SPLIT_BRAIN
+                    .problem(names(others) + (others.size() == 1 ? " belongs" : " belong")
+                            + " to another history of this group: the group was recovered or begun twice. Neither side takes votes or log"
+                            + " entries of the other. Choose one history. On each node of the other, move the Raft directory away, and"
+                            + " let it join (setJoining), or add it (changeMembers)")
+                    .with("members", others));
         }
         List<NodeId> diverged = reported(true);
         if (!diverged.isEmpty()) {
-            problems.add(
-                    "The logs of this node and of " + names(diverged) + " have diverged: a node has voted with a Raft"
+            problems.add(Code.LOGS_DIVERGED
+                    .problem("The logs of this node and of " + names(diverged)
+                            + " have diverged: a node has voted with a Raft"
                             + " directory that was restored from a copy, and each side may have changes that the other lacks. Neither side takes votes"
-                            + " or log entries of the other. Choose one side, save the files of the other, and add its nodes under new ids"
-                            + " with --join and 'member add'");
+                            + " or log entries of the other. Choose one side, save the files of the other, and let its nodes join under new ids"
+                            + " (setJoining)")
+                    .with("members", diverged));
         }
         return problems;
     }

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import java.time.Duration;
@@ -136,9 +138,14 @@ sealed interface LogState {
             if (decided.is(Kind.LOST)) {
                 return new Lost(log, decided, -1, true);
             }
-            if (decided.is(Kind.WAITING) && facts.mismatch().isPresent()) {
+            Problem why = decided.problem();
+            if (decided.is(Kind.WAITING) && why != null && facts.mismatch().isPresent()) {
                 decided = new Standing(
-                        Kind.WAITING, decided.reason() + ". " + facts.mismatch().get());
+                        Kind.WAITING,
+                        new Problem(
+                                why.code(),
+                                why.facts(),
+                                why.sentence() + ". " + facts.mismatch().get()));
             }
             return new Bootstrapping(log, start, bootstrap, decided);
         }
@@ -183,8 +190,9 @@ sealed interface LogState {
         private Standing recovering(MemberLog member) {
             return new Standing(
                     Kind.RECOVERING,
-                    "The Raft directory is older than it was: " + start.self() + " had entry " + member.requesterIndex()
-                            + ". This node does not vote until a leader has brought it up to date");
+                    Code.LOG_ROLLED_BACK.problem("The Raft directory is older than it was: " + start.self()
+                            + " had entry " + member.requesterIndex()
+                            + ". This node does not vote until a leader has brought it up to date"));
         }
 
         private Lost lost(MemberLog member) {
@@ -192,7 +200,7 @@ sealed interface LogState {
                     + start.self() + " had entry " + member.requesterIndex() + ", as " + member.id()
                     + " confirms. A node that lost a part of its log must not vote again: "
                     + Standing.newId(start.self());
-            return new Lost(log, new Standing(Kind.LOST, reason), member.requesterIndex(), false);
+            return new Lost(log, Standing.lost(Code.LOG_DAMAGED, start.self(), reason), member.requesterIndex(), false);
         }
     }
 

@@ -2,8 +2,10 @@ package io.filereplication.membership;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog.Commit;
@@ -100,9 +102,10 @@ public final class LogWitness implements AutoCloseable {
             if (Stream.of(names).noneMatch(name -> name.startsWith("log_"))) {
                 return;
             }
-            throw new IOException(
-                    "raft-meta is missing, so this node has forgotten its votes. Move the Raft directory away, and "
-                            + Standing.newId(self));
+            String sentence =
+                    "raft-meta is missing, so this node has forgotten its votes. Move the Raft directory away, "
+                            + Standing.newId(self);
+            throw new ProblemException(Code.LOG_LOST.problem(sentence).with("node", self), null);
         }
         Properties stored = new Properties();
         long term = -1;
@@ -177,16 +180,18 @@ public final class LogWitness implements AutoCloseable {
     private static Standing recovering(String evidence) {
         return new Standing(
                 Kind.RECOVERING,
-                "The Raft directory is older than it was: " + evidence
-                        + ". This node does not vote until a leader has brought it up"
-                        + " to date: start the other members. If no quorum of undamaged members is left, run 'member recover'");
+                Code.LOG_ROLLED_BACK.problem(
+                        "The Raft directory is older than it was: " + evidence
+                                + ". This node does not vote until a leader has brought it up"
+                                + " to date: start the other members. If no quorum of undamaged members is left, recover a member"));
     }
 
     private Standing lost(String evidence) {
-        return new Standing(
-                Kind.LOST,
+        return Standing.lost(
+                Code.LOG_DAMAGED,
+                self,
                 evidence + ". A node that lost a part of its log must not vote again: " + Standing.newId(self)
-                        + ". If no other member is left, run 'member recover', or delete " + file
+                        + ". If no other member is left, recover this node, or delete " + file
                         + " to go on with this directory");
     }
 

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import java.util.ArrayList;
@@ -10,7 +12,7 @@ import java.util.Set;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.jspecify.annotations.Nullable;
 
-/** Describes the problems of this node's membership for an operator, one sentence each. Thread-safe. Reads only memory. */
+/** Describes the problems of this node's membership for an operator. Thread-safe. Reads only memory. */
 public final class MembershipReport {
     private final Participation participation;
     private final @Nullable Enrollment enrollment;
@@ -33,29 +35,27 @@ public final class MembershipReport {
     }
 
     /** The reason why this node gets no log entries, whether or not the group has a leader. */
-    public Optional<String> exclusion() {
+    public Optional<Problem> exclusion() {
         Standing standing = participation.standing();
         if (standing.isRejected()) {
-            return Optional.of(standing.reason());
+            return Optional.ofNullable(standing.problem());
         }
-        return participation
-                .removedBy()
-                .map(member -> "This node is not a member any more: it was removed from the group, as " + member
-                        + " confirms. "
-                        + (joining != null && joining.problem().isPresent()
-                                ? "It joins again"
-                                : "Stop it, or start it with --join, and it joins again"));
+        return participation.removedBy().map(member -> {
+            String removed =
+                    "This node is not a member any more: it was removed from the group, as " + member + " confirms. ";
+            return joining != null && joining.problem().isPresent()
+                    ? Code.JOINING.problem(removed + "It joins again").with("members", member)
+                    : Code.REMOVED.problem(removed + "Stop it, or let it join again (setJoining)");
+        });
     }
 
     /** All other problems. */
-    public List<String> problems() {
+    public List<Problem> problems() {
         LogIdentity peers = participation.peers();
-        List<String> problems = new ArrayList<>(peers.problems());
+        List<Problem> problems = new ArrayList<>(peers.problems());
         Standing standing = participation.standing();
-        if (!standing.isRejected()
-                && !standing.is(Standing.Kind.VOTING)
-                && !standing.reason().isEmpty()) {
-            problems.add(standing.reason());
+        if (!standing.isRejected() && !standing.is(Standing.Kind.VOTING) && standing.problem() != null) {
+            problems.add(standing.problem());
         }
         if (joining != null) {
             joining.problem().ifPresent(problems::add);
@@ -68,24 +68,26 @@ public final class MembershipReport {
                 id -> manifest.session(id) != null || peers.isOther(id) || manifest.history() == null);
         if (!absent.isEmpty()) {
             int voters = members.voters().size();
-            problems.add("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
-                    + (voters == 1 ? " voter" : " voters")
-                    + " has no such member, and keeps no files there. Start each with --join and an empty Raft directory,"
-                    + " then run 'member add', or take it off the list (node.peers)");
+            problems.add(Code.NEVER_ADDED
+                    .problem("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
+                            + (voters == 1 ? " voter" : " voters")
+                            + " has no such member, and keeps no files there. Let each join (setJoining) with an empty Raft directory,"
+                            + " or take it off the list (node.peers)")
+                    .with("members", absent));
         }
         return problems;
     }
 
     /** The group's configuration decides on the role, so a changed setting alone has no effect. */
-    private Optional<String> roleProblem(Enrollment own) {
+    private Optional<Problem> roleProblem(Enrollment own) {
         NodeId self = RaftIds.nodeId(own.self());
         if (members.members().isEmpty()) {
             boolean waits = own.isListener()
                     && (joining == null || members.allAndListed().size() <= 1);
             return waits
-                    ? Optional.of(
-                            "This listener is in no group, and cannot begin one. Run 'member add --listener' on a member, or"
-                                    + " start this node with --join and the voters in its list (node.peers)")
+                    ? Optional.of(Code.LISTENER_ALONE.problem(
+                            "This listener is in no group, and cannot begin one. Add it on a member (changeMembers), or"
+                                    + " let it join (setJoining) with the voters in its list (node.peers)"))
                     : Optional.empty();
         }
         boolean isListener = members.peers(RaftPeerRole.LISTENER).contains(own.self());
@@ -95,8 +97,10 @@ public final class MembershipReport {
             return Optional.empty();
         }
         String role = isListener ? "listener" : "voter";
-        return Optional.of("This node stays a " + role + ", although its settings have another role. Set node.role = "
-                + role + ". To change the role instead, run 'member remove " + self
-                + "' on a member, and start this node with --join");
+        return Optional.of(Code.ROLE_DIFFERS
+                .problem("This node stays a " + role + ", although its settings have another role. Start it as a "
+                        + role + ". To change the role instead, remove " + self
+                        + " from the group (changeMembers), and let this node join (setJoining)")
+                .with("node", self));
     }
 }

@@ -127,7 +127,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.witness = witness;
         this.managesMembers = enrollment != null;
         this.mayBeForeignLog = !managesMembers && !isOfApplication;
-        Standing first = managesMembers ? new Standing(Kind.WAITING, "") : Standing.VOTING;
+        Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
     }

@@ -1,6 +1,8 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.ReachReport;
 import java.util.Collection;
@@ -241,11 +243,13 @@ public final class Reachability {
         return reasons;
     }
 
-    /** One sentence for each running voter to which, or from which, a port is blocked. */
-    public List<String> problems() {
+    /** One problem for each running voter to which, or from which, a port is blocked. */
+    public List<Problem> problems() {
         return obstacles().entrySet().stream()
-                .map(each -> "A port is blocked: "
-                        + each.getValue().describe(each.getKey().value()) + ". Check firewalls and addresses")
+                .map(each -> Code.PORT_BLOCKED
+                        .problem("A port is blocked: "
+                                + each.getValue().describe(each.getKey().value()) + ". Check firewalls and addresses")
+                        .with("members", each.getKey()))
                 .toList();
     }
 

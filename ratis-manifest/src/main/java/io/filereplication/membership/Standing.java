@@ -1,12 +1,17 @@
 package io.filereplication.membership;
 
+import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import org.jspecify.annotations.Nullable;
+
 /**
  * The part that a node may take in its group.
  *
- * @param reason for an operator, with the way out and without a full stop; empty if there is nothing to report
+ * @param problem null if there is nothing to report
  */
-public record Standing(Kind kind, String reason) {
-    static final Standing VOTING = new Standing(Kind.VOTING, "");
+public record Standing(Kind kind, @Nullable Problem problem) {
+    static final Standing VOTING = new Standing(Kind.VOTING, null);
 
     /** Only a {@code VOTING} node grants or gets votes. */
     public enum Kind {
@@ -24,16 +29,25 @@ public record Standing(Kind kind, String reason) {
 
     /** Returns true if the node stays out of the group until somebody changes its settings or the members. */
     public boolean isRejected() {
-        return kind == Kind.LOST || (kind == Kind.ABSENT && !reason.isEmpty());
+        return kind == Kind.LOST || (kind == Kind.ABSENT && problem != null);
     }
 
     public boolean is(Kind other) {
         return kind == other;
     }
 
+    /** The problem's sentence, or an empty string. */
+    String reason() {
+        return problem == null ? "" : problem.sentence();
+    }
+
     /** The way out for a node that is {@code LOST}. */
-    static String newId(Object self) {
-        return "start this node with --join and without an id, and it takes its place under a new id. To"
-                + " decide yourself, run 'member remove " + self + "' on a member, and add a node with another id";
+    static String newId(NodeId self) {
+        return "remove " + self + " from the group (changeMembers), and let this node join under a new id (setJoining)";
+    }
+
+    /** The standing of {@code self} after it has lost its log or a part of it. */
+    static Standing lost(Code code, NodeId self, String sentence) {
+        return new Standing(Kind.LOST, code.problem(sentence).with("node", self));
     }
 }

@@ -47,7 +47,7 @@ public final class Catalogue {
             gauge(
                     "problem",
                     "1 if this node removes no files because they belong to another history than the manifest",
-                    "Page if it is 1: the Raft directory was lost, or the storage root belongs to another cluster. 'status' says which",
+                    "Page if it is 1: the Raft directory was lost, or the storage root belongs to another cluster. The status says which",
                     r -> r.readiness().problem() ? 1 : 0),
             gauge(
                     "network_unprotected",
@@ -98,7 +98,7 @@ public final class Catalogue {
             gauge(
                     "trash_bytes",
                     "Size of the files in the trash",
-                    "Look if the disk is low: 'trash empty' frees this much",
+                    "Look if the disk is low: emptying the trash frees this much",
                     r -> r.host().trashBytes()),
             gauge(
                     "trash_max_bytes",

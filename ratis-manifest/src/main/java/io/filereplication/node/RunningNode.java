@@ -7,6 +7,7 @@ import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.config.Readers;
 import io.filereplication.node.config.S3Settings;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.http.HttpEndpoint;
@@ -62,7 +63,7 @@ public final class RunningNode implements AutoCloseable {
                             + ": change its owner, or name another place in the settings",
                     e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+            throw new CommandFailure(ExitCode.FAILED, Advice.message(e), e);
         } finally {
             if (!started) {
                 running.close();
@@ -139,6 +140,12 @@ public final class RunningNode implements AutoCloseable {
         parts.add(ControlServer.listen(settings.socket(), new Requests(node, settings.groupName(), settings.files())));
         S3Settings s3 = settings.s3();
         if (s3 != null) {
+            if (Files.notExists(s3.keys())) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "There is no file of S3 keys " + s3.keys() + ": make one with 'fr secret generate --s3 "
+                                + s3.keys() + "'");
+            }
             @SuppressWarnings("deprecation") // Deprecated for programs, because the type is no API.
             ObjIntConsumer<String> counter = node.group().metrics()::countS3Request;
             S3Endpoint endpoint = parts.add(

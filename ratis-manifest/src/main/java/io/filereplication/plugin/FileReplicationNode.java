@@ -4,6 +4,7 @@ import io.filereplication.FileEvents;
 import io.filereplication.FileReplication;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
+import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
@@ -176,15 +177,20 @@ public final class FileReplicationNode implements AutoCloseable {
      * @param sentence the reason, with the way out
      * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again without members in its
      *     group, and with {@link Builder#setJoining}. False: the node has lost its log or a part of it, and needs a new id and an empty Raft directory
+     * @param details the reason with its code and facts
      */
-    public record Refusal(String sentence, boolean canJoin) {}
+    public record Refusal(String sentence, boolean canJoin, Problem details) {
+        /** A refusal without a code. */
+        public Refusal(String sentence, boolean canJoin) {
+            this(sentence, canJoin, Problem.Code.UNKNOWN.problem(sentence));
+        }
+    }
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
         Standing standing = replicated.parts().raft().participation().standing();
-        return standing.isRejected()
-                ? Optional.of(new Refusal(standing.reason(), standing.is(Standing.Kind.ABSENT)))
-                : Optional.empty();
+        return Optional.ofNullable(standing.isRejected() ? standing.problem() : null)
+                .map(why -> new Refusal(why.sentence(), standing.is(Standing.Kind.ABSENT), why));
     }
 
     /** Everything about the group of this node: files, readiness, statistics, pausing. */

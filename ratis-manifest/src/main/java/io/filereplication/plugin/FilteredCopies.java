@@ -79,7 +79,7 @@ final class FilteredCopies {
             FilePath last = paths.get(paths.size() - 1);
             paths = source.paths(index, last);
             if (!paths.isEmpty() && !mayContinue.getAsBoolean()) {
-                return Optional.of("the copies were counted only up to " + last + ". Allow more time (--wait)");
+                return Optional.of("the copies were counted only up to " + last + ". Allow more time");
             }
         }
         return Optional.empty();

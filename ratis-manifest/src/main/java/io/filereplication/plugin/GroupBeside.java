@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
@@ -69,7 +71,7 @@ final class GroupBeside {
     private final RaftGroupId id;
     private final GroupContext context;
     private final Scheduler time;
-    private volatile Optional<String> problem = Optional.empty();
+    private volatile Optional<Problem> problem = Optional.empty();
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
     private volatile boolean isPaused;
 
@@ -143,7 +145,7 @@ final class GroupBeside {
     }
 
     /** The reason why this node is not in the file group yet, with the way out. */
-    Optional<String> problem() {
+    Optional<Problem> problem() {
         return problem;
     }
 
@@ -161,11 +163,11 @@ final class GroupBeside {
 
     private void poll(long startNanos, String logged) {
         try {
-            problem = step();
+            problem = step().map(Code.AWAITING_GROUP::problem);
         } catch (IOException | RuntimeException e) {
             // The state machine cannot be initialized twice.
-            problem = Optional.of("The server cannot add the file group: " + Reasons.ofRoot(e)
-                    + ". Remove the cause, and restart this node");
+            problem = Optional.of(Code.RAFT_STOPPED.problem("The server cannot add the file group: " + Reasons.ofRoot(e)
+                    + ". Remove the cause, and restart this node"));
             context.log().error(LOG, "{}", problem.get(), e);
             return;
         }
@@ -173,7 +175,7 @@ final class GroupBeside {
             return;
         }
         boolean isUnusual = time.nanoTime() - startNanos > USUAL_WAIT.toNanos();
-        String reason = isUnusual ? problem.get() : logged;
+        String reason = isUnusual ? problem.get().toString() : logged;
         if (!reason.equals(logged)) {
             context.log().warn(LOG, "{}", reason);
         }

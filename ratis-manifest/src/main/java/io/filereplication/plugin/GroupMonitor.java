@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.MembershipReport;
@@ -41,7 +42,7 @@ final class GroupMonitor {
 
     private final NodeLog log;
     /** Only {@link #pollRaft} uses this field. */
-    private volatile List<String> logged = List.of();
+    private volatile List<Problem> logged = List.of();
 
     GroupMonitor(
             GroupContext context,
@@ -79,7 +80,7 @@ final class GroupMonitor {
             if (served != null) {
                 ListenerFix.apply(served, scheduler::executeSoon);
             }
-            List<String> before = logged;
+            List<Problem> before = logged;
             logged = Stream.of(
                             report.exclusion().stream().toList(),
                             report.problems(),

@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.GroupClient;
 import io.filereplication.client.ReadBarrier;
@@ -157,8 +158,8 @@ final class GroupRaft {
         return beside != null;
     }
 
-    private Optional<String> exclusion() {
-        return (beside == null ? Optional.<String>empty() : beside.problem()).or(report::exclusion);
+    private Optional<Problem> exclusion() {
+        return (beside == null ? Optional.<Problem>empty() : beside.problem()).or(report::exclusion);
     }
 
     private Joining newJoining(Enrollment own) {

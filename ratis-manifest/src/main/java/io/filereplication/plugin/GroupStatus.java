@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
@@ -38,15 +39,14 @@ final class GroupStatus {
     private final Members members;
     private final Members voters;
     private final GroupMetrics metrics;
-    private final List<Supplier<Optional<String>>> problemSources = new CopyOnWriteArrayList<>();
+    private final List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
     /** The state of the snapshot transfers of a server. Its methods must not block. */
     interface Snapshots {
         /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
         Supplier<Numbers> numbers(RaftGroupId group);
 
-        /** Returns one sentence for each problem. */
-        List<String> problems(RaftGroupId group);
+        List<Problem> problems(RaftGroupId group);
     }
 
     /** {@code stateMachine} is null if the application's own state machine contains the manifest. */
@@ -165,11 +165,11 @@ final class GroupStatus {
                 puller.problem().isPresent());
     }
 
-    void addProblemSource(Supplier<Optional<String>> source) {
+    void addProblemSource(Supplier<Optional<Problem>> source) {
         problemSources.add(source);
     }
 
-    private List<String> addedProblems() {
+    private List<Problem> addedProblems() {
         return problemSources.stream().flatMap(source -> source.get().stream()).toList();
     }
 

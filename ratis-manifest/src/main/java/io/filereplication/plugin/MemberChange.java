@@ -1,7 +1,9 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.Deadline;
@@ -355,12 +357,10 @@ public final class MemberChange {
                     throw failure(e.kind(), Reasons.of(e), "", e.getCause());
                 } catch (IOException e) {
                     if (deadline.isOver()) {
+                        String reason = joining.getId() + " does not answer at " + Reasons.of(e)
+                                + ". Start it without members (setJoining), or correct the address";
                         throw failure(
-                                Kind.NOT_READY,
-                                joining.getId() + " does not answer at " + Reasons.of(e)
-                                        + ". Start it without members (--join), or correct the address",
-                                "",
-                                e);
+                                Kind.NOT_READY, reason, "", new ProblemException(Code.NOT_A_MEMBER.problem(reason), e));
                     }
                 }
                 pause("waiting for " + joining.getId());
@@ -385,9 +385,9 @@ public final class MemberChange {
                     throw failure(
                             Kind.TIMED_OUT,
                             notDone + ": " + reason,
-                            ". Wait until the status shows no missing files, or force the change (--force) if these members"
+                            ". Wait until the status shows no missing files, or force the change if these members"
                                     + " are lost or fewer copies are enough",
-                            null);
+                            new ProblemException(Code.COPIES_MISSING.problem(reason), null));
                 }
                 pause("waiting for files, because " + reason);
             }

@@ -4,7 +4,10 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.plugin.MemberChange.Members;
@@ -181,25 +184,30 @@ final class RatisGroup implements MemberChange.Group {
         boolean leadsItself = others.isEmpty()
                 && info.getConf().stream().anyMatch(configuration -> configuration.getPeersCount() > 0);
         if (leadsItself) {
-            throw new MemberChangeException(
+            throw rejected(
                     Kind.NOT_READY,
-                    self + " at " + joining.getAddress()
-                            + " has a group of its own: start it without members (--join) and with an empty Raft directory",
-                    null);
+                    Code.NOT_A_MEMBER.problem(
+                            self + " at " + joining.getAddress()
+                                    + " has a group of its own: start it without members (setJoining) and with an empty Raft directory"));
         }
         // The role of a node with a log is that of an old configuration, and says nothing about its settings.
         boolean isListener = info.getRoleInfoProto().getRole() == RaftPeerRole.LISTENER;
         if (!info.getLogInfoProto().hasLastEntry()
                 && !info.getLogInfoProto().hasLastSnapshot()
                 && isListener != RaftIds.isListener(joining)) {
-            throw new MemberChangeException(
+            throw rejected(
                     Kind.INVALID,
-                    self + " at " + joining.getAddress()
-                            + (isListener
-                                    ? " was started as a listener: add it as one (--listener), or start it as a voter (node.role)"
-                                    : " was started as a voter: start it as a listener (node.role), or add it as a voter"),
-                    null);
+                    Code.ROLE_DIFFERS
+                            .problem(self + " at " + joining.getAddress()
+                                    + (isListener
+                                            ? " was started as a listener: add it as one, or start it as a voter"
+                                            : " was started as a voter: start it as a listener, or add it as a voter"))
+                            .with("node", self));
         }
+    }
+
+    private static MemberChangeException rejected(Kind kind, Problem problem) {
+        return new MemberChangeException(kind, problem.sentence(), new ProblemException(problem, null));
     }
 
     @Override

@@ -5,6 +5,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.Manifest;
@@ -206,10 +207,10 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status; for example {@code S3Endpoint::problem}.
+     * Adds the problem of {@code source}, while it has one, to the problems in this node's status; for example {@code S3Endpoint::problem}.
      * Any thread calls the source, which must not block or throw.
      */
-    public void addProblemSource(Supplier<Optional<String>> source) {
+    public void addProblemSource(Supplier<Optional<Problem>> source) {
         parts.status().addProblemSource(Objects.requireNonNull(source, "source"));
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.Problem;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.workaround.InstallSettingMismatch;
 import java.util.List;
@@ -33,9 +34,12 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDe
     }
 
     @Override
-    public List<String> problems(RaftGroupId group) {
+    public List<Problem> problems(RaftGroupId group) {
         return Stream.concat(
-                        state(group).download().map(download -> "This node " + download).stream(),
+                        state(group)
+                                .download()
+                                .map(download -> Problem.Code.CATCHING_UP.problem("This node " + download))
+                                .stream(),
                         mismatch.problem(group).stream())
                 .toList();
     }

@@ -47,7 +47,7 @@ final class RecoveredManifest {
         }
         if (!matchesFiles) {
             warnings.add("The files of this node do not belong to its log. After the recovery, no file is removed here"
-                    + " until 'verify --accept'");
+                    + " until the manifest is accepted");
         }
     }
 

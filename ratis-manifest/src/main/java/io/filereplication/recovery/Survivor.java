@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
@@ -12,6 +13,7 @@ import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.FirstSnapshot;
 import io.filereplication.manifest.Manifest;
@@ -117,8 +119,10 @@ public final class Survivor implements AutoCloseable {
         // Replacing the log once more would set the new log aside, and name it as the old one.
         Path oldLog = replacement.isUnfinished() ? replacement.lastAside() : null;
         if (oldLog != null && !force) {
-            throw new IOException("A recovery of " + directory
-                    + " was interrupted: start the node or repeat the command with --force, which completes it");
+            throw new ProblemException(
+                    Code.RECOVERY_INTERRUPTED.problem("A recovery of " + directory
+                            + " was interrupted: start the node or recover it again, which completes the recovery"),
+                    null);
         }
         try {
             if (!force) {
@@ -210,14 +214,14 @@ public final class Survivor implements AutoCloseable {
         return new IOException(
                 "Cannot recover " + directory + ": " + Reasons.of(cause)
                         + ". The old log is unchanged. Make sure that this directory and " + storageRoot
-                        + " are writable and have free space, then repeat the command",
+                        + " are writable and have free space, then recover again",
                 cause);
     }
 
     private IOException incomplete(IOException cause) {
         return new IOException(
                 "The recovery of " + directory + " is not complete: " + Reasons.of(cause)
-                        + ". Remove the cause, then start the node or repeat the command",
+                        + ". Remove the cause, then start the node or recover again",
                 cause);
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.s3;
 
+import io.filereplication.Problem;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.FileSystemException;
@@ -108,8 +109,8 @@ final class KeysFile {
     }
 
     /** Says why the keys in use are not those of the file. */
-    Optional<String> problem() {
-        return Optional.ofNullable(problem);
+    Optional<Problem> problem() {
+        return Optional.ofNullable(problem).map(Problem.Code.S3_KEYS_REJECTED::problem);
     }
 
     private static String read(Path path) throws IOException {

@@ -255,7 +255,7 @@ final class Metadata {
             return previous != null && etag.fits(previous) ? dated : Attributes.of(all);
         } catch (IllegalArgumentException e) {
             throw Code.METADATA_TOO_LARGE.because("The metadata does not fit beside the other attributes of the file ("
-                    + e.getMessage() + "): send less, or remove attributes with 'fr put'");
+                    + e.getMessage() + "): send less, or put the file with fewer attributes, not through S3");
         }
     }
 

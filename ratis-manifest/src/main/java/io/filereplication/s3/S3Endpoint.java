@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import io.filereplication.FileReplication;
+import io.filereplication.Problem;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.AccessDeniedException;
@@ -135,8 +136,8 @@ public final class S3Endpoint implements AutoCloseable {
         return address;
     }
 
-    /** Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
-    public Optional<String> problem() {
+    /** Says why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
+    public Optional<Problem> problem() {
         return shared.keys().problem();
     }
 
@@ -242,8 +243,8 @@ public final class S3Endpoint implements AutoCloseable {
                 return new KeysFile(keys);
             } catch (NoSuchFileException e) {
                 throw new IllegalArgumentException(
-                        "There is no file of S3 keys " + keys + ": make one with 'fr secret generate --s3 " + keys
-                                + "'",
+                        "There is no file of S3 keys " + keys
+                                + ": write one in the format of AWS's credentials file, with random keys",
                         e);
             } catch (AccessDeniedException e) {
                 throw new IllegalArgumentException(

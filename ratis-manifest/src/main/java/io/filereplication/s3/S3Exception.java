@@ -122,7 +122,7 @@ final class S3Exception extends Exception {
         }
         if (cause instanceof TooFewCopiesException) {
             return Code.SERVICE_UNAVAILABLE.because(
-                    "Too few members can store the object, because they are down, full or behind a firewall: 'fr status' on this node has the cause");
+                    "Too few members can store the object, because they are down, full or behind a firewall: the status of this node has the cause");
         }
         if (cause instanceof FileNotLocalException || cause.getCause() instanceof FileNotLocalException) {
             return Code.SERVICE_UNAVAILABLE.because(

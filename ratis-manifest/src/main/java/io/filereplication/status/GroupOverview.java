@@ -1,6 +1,8 @@
 package io.filereplication.status;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -90,12 +92,20 @@ public final class GroupOverview {
         return isStranger(node.id()) ? 0 : Math.max(0, committed - node.appliedIndex());
     }
 
-    /** Describes the node's lag if it has not applied the due index. The caller puts the node's id in front. */
-    public Optional<String> late(NodeStatus node) {
+    /** The problem of a member that did not reply. */
+    public Problem silence(NodeId member) {
+        return Code.MEMBER_SILENT.problem(member + " does not answer: " + silent.get(member));
+    }
+
+    /** The problem of a node that has not applied the due index. */
+    public Optional<Problem> late(NodeStatus node) {
+        long lag = lag(node);
         return isStranger(node.id()) || node.appliedIndex() >= due || isExcluded(node)
                 ? Optional.empty()
-                : Optional.of("is " + lag(node) + (lag(node) == 1 ? " log entry" : " log entries")
-                        + " behind and does not catch up: look at its log and its disks");
+                : Optional.of(Code.MEMBER_BEHIND
+                        .problem(node.id() + " is " + lag + (lag == 1 ? " log entry" : " log entries")
+                                + " behind and does not catch up: look at its log and its disks")
+                        .with("entries", lag));
     }
 
     /** Returns true if nothing needs attention. */

@@ -4,6 +4,8 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.StoppedBefore;
@@ -47,8 +49,8 @@ public final class LocalStatus {
     private final Puller puller;
     private final boolean hasFilter;
     private final LocalFiles files;
-    private final Supplier<List<String>> otherProblems;
-    private final Supplier<Optional<String>> writeProblem;
+    private final Supplier<List<Problem>> otherProblems;
+    private final Supplier<Optional<Problem>> writeProblem;
     private final Ticker time;
     private final long begunNanos;
     private volatile Space space = new Space(0, 0);
@@ -68,8 +70,8 @@ public final class LocalStatus {
             Puller puller,
             boolean hasFilter,
             LocalFiles files,
-            Supplier<List<String>> otherProblems,
-            Supplier<Optional<String>> writeProblem,
+            Supplier<List<Problem>> otherProblems,
+            Supplier<Optional<Problem>> writeProblem,
             Ticker time) {
         this.self = self;
         this.group = group;
@@ -137,8 +139,8 @@ public final class LocalStatus {
         RaftServer.Division division = division();
         PullerStats stats = puller.stats();
         RaftPeerId leader = division == null ? null : division.getInfo().getLeaderId();
-        Optional<String> ofWrites = writeProblem.get();
-        List<String> problems = problems(division, stats);
+        Optional<Problem> ofWrites = writeProblem.get();
+        List<Problem> problems = problems(division, stats);
         ofWrites.ifPresent(problems::add);
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
         statistics.put(WriteOutlook.WRITES_FAILING, ofWrites.isPresent() ? 1L : 0L);
@@ -156,10 +158,11 @@ public final class LocalStatus {
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
                 members(division),
-                problems,
+                problems.stream().map(Problem::sentence).toList(),
                 failures(),
                 statistics,
-                process(stats));
+                process(stats),
+                problems);
     }
 
     private NodeStatus.ProcessStatus process(PullerStats stats) {
@@ -234,53 +237,69 @@ public final class LocalStatus {
         }
     }
 
-    private List<String> problems(RaftServer.@Nullable Division division, PullerStats stats) {
-        List<String> problems = new ArrayList<>();
+    private List<Problem> problems(RaftServer.@Nullable Division division, PullerStats stats) {
+        List<Problem> problems = new ArrayList<>();
         StoppedBefore stopped = manifest.stopped();
         if (stopped != null) {
-            problems.add("This node stopped before log entry " + stopped.index() + ": " + stopped.sentence());
+            problems.add(Code.BUILD_TOO_OLD
+                    .problem("This node stopped before log entry " + stopped.index() + ": " + stopped.sentence())
+                    .with("index", stopped.index())
+                    .with("format", stopped.neededFormat()));
         }
         if (replaced) {
             problems.add(
-                    "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
+                    Code.DUPLICATE_ID.problem(
+                            "A newer process of this node has taken over: stop this process. Two processes must not share a node id"));
         }
         problems.addAll(otherProblems.get());
-        puller.problem().ifPresent(why -> problems.add(describeDisplaced() + why + ". Run 'verify --accept' for that"));
-        puller.undeleted().ifPresent(problems::add);
-        if (stats.get(PullNumber.WITHOUT_ROOM) > 0) {
-            problems.add(stats.get(PullNumber.WITHOUT_ROOM)
-                    + " missing files do not fit on this disk: free some space, and the pulls continue by themselves");
+        displaced().ifPresent(problems::add);
+        puller.problem().map(Code.HISTORY_MISMATCH::problem).ifPresent(problems::add);
+        puller.undeleted().map(Code.DELETE_BLOCKED::problem).ifPresent(problems::add);
+        long withoutRoom = stats.get(PullNumber.WITHOUT_ROOM);
+        if (withoutRoom > 0) {
+            problems.add(diskFull(withoutRoom + " missing files").with("files", withoutRoom));
         }
-        if (stats.get(PullNumber.BLOCKED) > 0) {
-            problems.add("Paths that are blocked on this disk: " + stats.get(PullNumber.BLOCKED)
-                    + ". Remove what is in the way, and the files appear by themselves");
+        long blocked = stats.get(PullNumber.BLOCKED);
+        if (blocked > 0) {
+            problems.add(Code.PATH_BLOCKED
+                    .problem("Paths that are blocked on this disk: " + blocked
+                            + ". Remove what is in the way, and the files appear by themselves")
+                    .with("files", blocked));
         }
         if (stats.get(PullNumber.PAUSED) > 0) {
-            problems.add("Pulling is paused");
+            problems.add(Code.PULLING_PAUSED.problem("Pulling is paused"));
         }
         Optional<RaftHealth.Problem> ofRaft = raft.problem();
         if (ofRaft.isPresent()) {
-            problems.add(ofRaft.get().sentence());
+            problems.add(ofRaft.get().details());
         } else if (division != null && division.getInfo().getLeaderId() == null) {
-            problems.add("No leader is known: check that a majority of the members runs");
+            problems.add(RaftHealth.noLeader("is known"));
         }
         problems.addAll(PrivateAccess.problems());
         return problems;
     }
 
-    private String describeDisplaced() {
+    /** The problem of {@code files} that find no space, such as "3 missing files". */
+    public static Problem diskFull(String files) {
+        return Code.DISK_FULL.problem(files + " do not fit on this disk: free some space");
+    }
+
+    private Optional<Problem> displaced() {
         List<String> paths = files.displaced().stream()
                 .map(file -> file.entry().path().value())
                 .distinct()
                 .toList();
         if (paths.isEmpty()) {
-            return "";
+            return Optional.empty();
         }
         int named = Math.min(paths.size(), LocalFiles.Surplus.MOST_NAMED);
-        return "The manifest has replaced files of the former history, which may be newer: "
-                + String.join(", ", paths.subList(0, named))
-                + (named < paths.size() ? " and " + (paths.size() - named) + " more" : "")
-                + ". Before 'verify --accept', 'restore --list' on this node shows them, and 'restore --replace PATH' brings one back. ";
+        return Optional.of(Code.FILES_DISPLACED
+                .problem(
+                        "The manifest has replaced files of the former history, which may be newer: "
+                                + String.join(", ", paths.subList(0, named))
+                                + (named < paths.size() ? " and " + (paths.size() - named) + " more" : "")
+                                + ". Until the manifest is accepted, this node lists them as deleted, and a change can restore them")
+                .with("files", paths.size()));
     }
 
     private List<NodeStatus.Failure> failures() {

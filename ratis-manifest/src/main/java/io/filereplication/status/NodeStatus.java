@@ -2,6 +2,7 @@ package io.filereplication.status;
 
 import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.Transfer;
 import java.time.Duration;
@@ -32,6 +33,7 @@ import org.jspecify.annotations.Nullable;
  * @param failures failed pulls with the reason of the last attempt, at most {@value #MAX_FAILURES}
  * @param statistics all numbers of {@code PullerStats.toMap}, and {@code writes_failing}: 1 while the node's writes fail
  * @param process the node's process and disk, or null if the node has an older build
+ * @param problemDetails the same problems in the same order, with their codes and facts
  */
 public record NodeStatus(
         NodeId id,
@@ -49,7 +51,8 @@ public record NodeStatus(
         List<String> problems,
         List<Failure> failures,
         Map<String, Long> statistics,
-        @Nullable ProcessStatus process) {
+        @Nullable ProcessStatus process,
+        List<Problem> problemDetails) {
     /** Maximum number of failures in a status. */
     public static final int MAX_FAILURES = 20;
 
@@ -63,6 +66,45 @@ public record NodeStatus(
         problems = List.copyOf(problems);
         failures = List.copyOf(failures);
         statistics = Collections.unmodifiableMap(new LinkedHashMap<>(statistics));
+        problemDetails = List.copyOf(problemDetails);
+    }
+
+    /** A status whose problems have no codes. */
+    public NodeStatus(
+            NodeId id,
+            Role role,
+            @Nullable NodeId leader,
+            long term,
+            long committedIndex,
+            long appliedIndex,
+            long files,
+            long bytes,
+            boolean fullyCaughtUp,
+            boolean catchUpCompleted,
+            long caughtUpIndex,
+            List<Member> members,
+            List<String> problems,
+            List<Failure> failures,
+            Map<String, Long> statistics,
+            @Nullable ProcessStatus process) {
+        this(
+                id,
+                role,
+                leader,
+                term,
+                committedIndex,
+                appliedIndex,
+                files,
+                bytes,
+                fullyCaughtUp,
+                catchUpCompleted,
+                caughtUpIndex,
+                members,
+                problems,
+                failures,
+                statistics,
+                process,
+                problems.stream().map(Problem.Code.UNKNOWN::problem).toList());
     }
 
     /** The status of a node with an older build. */

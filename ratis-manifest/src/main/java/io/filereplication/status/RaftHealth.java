@@ -1,5 +1,6 @@
 package io.filereplication.status;
 
+import io.filereplication.Problem.Code;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
@@ -41,7 +42,7 @@ public final class RaftHealth {
     private final Ticker time;
     private final AtomicReference<@Nullable Throwable> logFailure = new AtomicReference<>();
     private final AtomicLong leaderHeardNanos;
-    private final Supplier<Optional<String>> exclusion;
+    private final Supplier<Optional<io.filereplication.Problem>> exclusion;
     private final BooleanSupplier isJoining;
 
     /**
@@ -52,7 +53,7 @@ public final class RaftHealth {
     public RaftHealth(
             RaftGroupId group,
             Supplier<@Nullable RaftServer> server,
-            Supplier<Optional<String>> exclusion,
+            Supplier<Optional<io.filereplication.Problem>> exclusion,
             BooleanSupplier isJoining,
             Ticker time) {
         this.exclusion = exclusion;
@@ -68,8 +69,14 @@ public final class RaftHealth {
      *
      * @param sentence the cause and the way out, without a full stop
      * @param needsRestart true if only a restart of the process helps
+     * @param details the same problem with its code and facts
      */
-    public record Problem(String sentence, boolean needsRestart) {}
+    public record Problem(String sentence, boolean needsRestart, io.filereplication.Problem details) {
+        /** A problem without a code. */
+        public Problem(String sentence, boolean needsRestart) {
+            this(sentence, needsRestart, Code.UNKNOWN.problem(sentence));
+        }
+    }
 
     /** Reports that Ratis could not write its log. Only the first cause is remembered, because later ones only repeat that there was a failure. */
     public void logFailed(Throwable cause) {
@@ -83,14 +90,16 @@ public final class RaftHealth {
             return needsRestart("Ratis has closed the group before this node was a member of it."
                     + " Restart this node, and it goes on joining");
         }
-        Optional<String> excluded = exclusion.get();
+        var excluded = exclusion.get();
         if (excluded.isPresent()) {
-            return Optional.of(new Problem(excluded.get(), false));
+            return found(excluded.get(), false);
         }
         Throwable failure = logFailure.get();
         if (failure != null) {
-            return needsRestart("The Raft log cannot be written: " + Reasons.ofRoot(failure)
-                    + "; free some space and restart this node");
+            return found(
+                    Code.LOG_UNWRITABLE.problem("The Raft log cannot be written: " + Reasons.ofRoot(failure)
+                            + "; free some space and restart this node"),
+                    true);
         }
         RaftServer running = server.get();
         if (running == null) {
@@ -121,28 +130,36 @@ public final class RaftHealth {
         try {
             division = running.getDivision(group);
         } catch (IOException e) {
-            return Optional.of(
-                    new Problem("The group was removed from this server: add it again, or stop this node", false));
+            return found(
+                    Code.REMOVED.problem("The group was removed from this server: add it again, or stop this node"),
+                    false);
         }
         if (!division.getInfo().isAlive()) {
             return isMember(division, running.getId())
                     ? needsRestart(
                             "Ratis has closed the group after a failure, or because the group has removed this node: see the log of this process, then restart this node")
-                    : Optional.of(new Problem(
-                            "This node is not a member any more: stop it, or restart it and add it again with 'member add'",
-                            false));
+                    : found(
+                            Code.REMOVED.problem(
+                                    "This node is not a member any more: stop it, or restart it and add it again (changeMembers)"),
+                            false);
         }
         Duration silence = leaderSilence(division.getInfo());
         return silence.compareTo(MAX_LEADERLESS) < 0
                 ? Optional.empty()
-                : Optional.of(new Problem(
-                        "No leader for " + silence.toSeconds()
-                                + " s: check that a majority of the members runs and that this node reaches them",
-                        false));
+                : found(noLeader("for " + silence.toSeconds() + " s").with("seconds", silence.toSeconds()), false);
+    }
+
+    static io.filereplication.Problem noLeader(String when) {
+        return Code.NO_LEADER.problem(
+                "No leader " + when + ": check that a majority of the members runs and that this node reaches them");
     }
 
     private static Optional<Problem> needsRestart(String sentence) {
-        return Optional.of(new Problem(sentence, true));
+        return found(Code.RAFT_STOPPED.problem(sentence), true);
+    }
+
+    private static Optional<Problem> found(io.filereplication.Problem details, boolean needsRestart) {
+        return Optional.of(new Problem(details.sentence(), needsRestart, details));
     }
 
     private static boolean isMember(RaftServer.Division division, RaftPeerId self) {

@@ -4,6 +4,8 @@ import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.pull.Transfer;
 import io.filereplication.status.proto.StatusProtocol.FailureProto;
@@ -13,16 +15,19 @@ import io.filereplication.status.proto.StatusProtocol.LsnProto;
 import io.filereplication.status.proto.StatusProtocol.MemberProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.PathsProto;
+import io.filereplication.status.proto.StatusProtocol.ProblemProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.status.proto.StatusProtocol.TrashProto;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -132,6 +137,10 @@ public final class StatusMessages {
                 .setCaughtUpIndex(status.caughtUpIndex() + 1)
                 .addAllProblems(status.problems())
                 .putAllStatistics(status.statistics());
+        status.problemDetails()
+                .forEach(problem -> message.addProblemDetailsBuilder()
+                        .setCode(problem.code().id())
+                        .putAllFacts(problem.facts()));
         NodeId leader = status.leader();
         if (leader != null) {
             message.setLeader(leader.value());
@@ -214,7 +223,21 @@ public final class StatusMessages {
                                 failure.getReason()))
                         .toList(),
                 statistics,
-                message.hasProcess() ? process(message.getProcess()) : null);
+                message.hasProcess() ? process(message.getProcess()) : null,
+                IntStream.range(0, message.getProblemsCount())
+                        .mapToObj(i -> problem(message, i))
+                        .toList());
+    }
+
+    private static Problem problem(NodeStatusProto message, int index) {
+        ProblemProto details = index < message.getProblemDetailsCount()
+                ? message.getProblemDetails(index)
+                : ProblemProto.getDefaultInstance();
+        Code code = Arrays.stream(Code.values())
+                .filter(known -> known.id().equals(details.getCode()))
+                .findFirst()
+                .orElse(Code.UNKNOWN);
+        return new Problem(code, details.getFactsMap(), message.getProblems(index));
     }
 
     private static NodeStatus.ProcessStatus process(ProcessProto message) {

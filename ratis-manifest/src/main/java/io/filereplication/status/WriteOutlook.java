@@ -65,6 +65,11 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
         return goesOn() ? working - quorum() : 0;
     }
 
+    /** Returns true if a quorum of the voters replied. */
+    public boolean reachesQuorum() {
+        return answering >= quorum();
+    }
+
     private int quorum() {
         return voters / 2 + 1;
     }
@@ -82,7 +87,7 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
         String reason;
         if (voters == 0) {
             reason = "this node is in no group yet";
-        } else if (answering < quorum()) {
+        } else if (!reachesQuorum()) {
             // The other voters may have a quorum without this node.
             return "writes have stopped on this node: it reaches " + answering + " of " + voters + " voters, and needs "
                     + quorum();

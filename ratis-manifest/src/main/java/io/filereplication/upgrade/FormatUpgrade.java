@@ -114,7 +114,7 @@ public final class FormatUpgrade {
             begun = day;
             log.info(
                     LOG,
-                    "every member understands log format {}; it is enabled in {} hours, or now by 'member enable-format'. Until then,"
+                    "every member understands log format {}; it is enabled in {} hours, or now on request (enableNewestFormat). Until then,"
                             + " all members can return to the older build",
                     format,
                     ROLLBACK_WINDOW.toHours());

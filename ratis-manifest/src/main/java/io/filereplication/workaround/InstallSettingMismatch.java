@@ -1,5 +1,7 @@
 package io.filereplication.workaround;
 
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
@@ -90,10 +92,12 @@ public final class InstallSettingMismatch implements ServerInterceptor {
     }
 
     /** The cause and the way out, while a mismatch keeps this member of the group from its snapshot. Never blocks. */
-    public Optional<String> problem(RaftGroupId group) {
+    public Optional<Problem> problem(RaftGroupId group) {
         return Optional.ofNullable(mismatches.get(group))
                 .filter(mismatch -> time.nanoTime() - mismatch.atNanos() < EXPIRY.toNanos())
-                .map(this::describe);
+                .map(mismatch -> Code.SNAPSHOT_TRANSFER_DIFFERS
+                        .problem(describe(mismatch))
+                        .with("members", mismatch.leader()));
     }
 
     private String describe(Mismatch mismatch) {

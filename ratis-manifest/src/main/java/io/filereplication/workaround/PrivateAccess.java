@@ -1,6 +1,8 @@
 package io.filereplication.workaround;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
@@ -55,7 +57,7 @@ public final class PrivateAccess {
     private final String consequence;
     private final String wayOut;
     private final Map<String, AccessibleObject> members = new HashMap<>();
-    private final AtomicReference<@Nullable String> problem = new AtomicReference<>();
+    private final AtomicReference<@Nullable Problem> problem = new AtomicReference<>();
     private final AtomicBoolean hasRatisThrown = new AtomicBoolean();
 
     /** A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server. */
@@ -111,8 +113,8 @@ public final class PrivateAccess {
         problems().forEach(each -> LOG.warn("{}: {}", self, each));
     }
 
-    /** Returns one sentence for each workaround that is off, with the consequence and the way out. Never blocks. */
-    public static List<String> problems() {
+    /** Returns a problem for each workaround that is off, with the consequence and the way out. Never blocks. */
+    public static List<Problem> problems() {
         return ALL.stream()
                 .map(access -> access.problem.get())
                 .filter(Objects::nonNull)
@@ -123,8 +125,8 @@ public final class PrivateAccess {
     private boolean switchOff(String reason) {
         return problem.compareAndSet(
                 null,
-                "A workaround for Ratis is off, because " + reason + ": " + consequence + ". Use Ratis 3.3.0, or "
-                        + wayOut);
+                Code.WORKAROUND_OFF.problem("A workaround for Ratis is off, because " + reason + ": " + consequence
+                        + ". Use Ratis 3.3.0, or " + wayOut));
     }
 
     /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. */

@@ -22,6 +22,7 @@ import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Problem.Code;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -164,7 +165,7 @@ final class FileReplicationTest {
         assertThat(node.health.problem()).isEmpty();
 
         node.time.advance(Duration.ofSeconds(51));
-        assertThat(node.health.problem().orElseThrow())
+        assertThat(node.health.problem().orElseThrow().sentence())
                 .startsWith("Writes fail: the log has taken no entry of this node for 60 s");
 
         node.log.otherwise = Fate.ANSWERED;
@@ -182,7 +183,7 @@ final class FileReplicationTest {
         assertThat(node.health.problem()).as("after one failure").isEmpty();
         assertThat(put(A, BYTES)).isCompletedExceptionally();
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> false);
-        assertThat(node.health.problem().orElseThrow()).contains("do not fit on this disk");
+        assertThat(node.health.problem().orElseThrow().code()).isEqualTo(Code.DISK_FULL);
 
         if (succeeds) {
             put(A, BYTES).join();

@@ -102,14 +102,14 @@ final class BootstrapTest {
     void aListenerKeepsItsIdAfterTheLossOfItsLogUnlessTheGroupHasItAsAVoter() {
         assertThat(listenerAfter(true, Set.of(SELF)).kind()).isEqualTo(Kind.VOTING);
         assertThat(listenerAfter(true, Set.of()).kind()).isEqualTo(Kind.LOST);
-        assertThat(listenerAfter(false, Set.of()).reason()).contains("began with n1 as a voter", "member remove n1");
+        assertThat(listenerAfter(false, Set.of()).reason()).contains("began with n1 as a voter", "Remove n1");
     }
 
     /** The log may begin with a configuration in which the listener is a voter. */
     @Test
     void aListenerWithANewLogAbstainsUntilItHasCaughtUp() {
         assertThat(new Bootstrap(SELF, List.of(), true, true, null).afterFirstEntry())
-                .isEqualTo(new Standing(Kind.RECOVERING, ""));
+                .isEqualTo(new Standing(Kind.RECOVERING, null));
         assertThat(new Bootstrap(SELF, List.of(), true, false, null).afterFirstEntry())
                 .isEqualTo(Standing.VOTING);
     }
@@ -284,8 +284,8 @@ final class BootstrapTest {
             answers.add(OTHERS.get(0), said.by(OTHERS.get(0)));
             Standing decision = answers.decide(false);
             switch (decision.kind()) {
-                case ABSENT -> assertThat(decision.reason()).contains("--join", "'member add' on n2");
-                case LOST -> assertThat(decision.reason()).contains("--join", "'member remove n1'", "n2");
+                case ABSENT -> assertThat(decision.reason()).contains("setJoining", "add it on n2");
+                case LOST -> assertThat(decision.reason()).contains("setJoining", "remove n1", "n2");
                 case WAITING -> assertThat(decision.reason()).contains("waits").containsAnyOf("n2", "n3");
                 case VOTING -> assertThat(decision.reason()).isEmpty();
                 case RECOVERING -> throw new AssertionError(decision);

@@ -123,7 +123,7 @@ final class LogIdentityTest {
                 .singleElement()
                 .asString()
                 .contains("n2")
-                .contains("member add");
+                .endsWith("[split_brain]");
         assertThat(histories.isOther(OTHER)).isTrue();
     }
 

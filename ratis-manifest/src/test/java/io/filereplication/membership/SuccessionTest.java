@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
 import io.filereplication.status.MemberTransport;
 import java.io.IOException;
@@ -147,7 +148,9 @@ final class SuccessionTest {
     }
 
     private List<String> problems(int node) {
-        return nodes.get(node).reachability.problems();
+        return nodes.get(node).reachability.problems().stream()
+                .map(Problem::sentence)
+                .toList();
     }
 
     @ParameterizedTest

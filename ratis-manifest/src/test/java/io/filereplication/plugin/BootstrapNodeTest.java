@@ -116,8 +116,8 @@ class BootstrapNodeTest {
         FileReplicationNode third = start(3, peers, LIMIT);
         FileReplicationNode first = start(1, peers, LIMIT);
 
-        awaitRefusal(second, "member add");
-        awaitRefusal(third, "--join");
+        awaitRefusal(second, "not one of its members");
+        awaitRefusal(third, "setJoining");
         put(first, "new");
         assertThat(first.files().list("", null, 10)).hasSize(2);
         assertThat(first.refusal()).isEmpty();
@@ -149,7 +149,7 @@ class BootstrapNodeTest {
         FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
         put(first, "old");
         FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
-        awaitRefusal(second, "member add");
+        awaitRefusal(second, "not one of its members");
         // From its second term on, Ratis would reply that the candidate must close itself.
         awaitRejectedVote(second, peers.get(0), "n2 is not a member");
 
@@ -269,7 +269,7 @@ class BootstrapNodeTest {
         loseRaftDirectory(3);
 
         FileReplicationNode empty = start(3, peers, LIMIT);
-        awaitRefusal(empty, "member remove n3");
+        awaitRefusal(empty, "remove n3");
         put(started.get(0), "new");
 
         empty.plugin().close(); // the first half of each stop
@@ -279,7 +279,7 @@ class BootstrapNodeTest {
         empty.close();
 
         Files.writeString(directory.resolve("3/raft/" + group.getUuid() + "/current/raft-meta"), "term=1\nvotedFor=\n");
-        awaitRefusal(start(3, peers, LIMIT), "member remove n3");
+        awaitRefusal(start(3, peers, LIMIT), "remove n3");
     }
 
     /** The founder's settings never name the members that it has added. */

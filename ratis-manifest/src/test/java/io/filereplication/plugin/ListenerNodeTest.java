@@ -116,7 +116,7 @@ class ListenerNodeTest {
         put(leader, "new");
 
         RaftPeer l2 = voter("l2");
-        awaitProblem(start(settings(listener(l2), "l2")), "member add --listener");
+        awaitProblem(start(settings(listener(l2), "l2")), "This listener is in no group");
         assertThatThrownBy(() -> leader.group().changeMembers().add(l2, LIMIT))
                 .hasMessageContaining("was started as a listener");
         // Without ListenerFix, the leader would wait for l1 here.

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.node.control.Advice;
 import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.ManualScheduler;
@@ -212,7 +213,7 @@ final class MemberChangeTest {
         lacks("c");
         assertThatThrownBy(() -> remove("b"))
                 .hasMessageContaining("did you mean c?")
-                .hasMessageNotContaining("--force");
+                .satisfies(failure -> assertThat(Advice.message(failure)).doesNotContain("force"));
     }
 
     @Test
@@ -391,7 +392,7 @@ final class MemberChangeTest {
         assertThatThrownBy(() -> remove("c"))
                 .hasMessageContaining("c was not removed: every file must be on 1 of the remaining voters, but is on 0")
                 .hasMessageContaining("a: 1 file is missing there; b: 1 file is missing there")
-                .hasMessageContaining("--force");
+                .satisfies(failure -> assertThat(Advice.message(failure)).contains("force the change", "--force"));
         assertThat(group.members).isEqualTo(voters("a", "b", "c"));
     }
 

@@ -138,7 +138,7 @@ class OtherClassPathTest {
                         second -> assertThat(second)
                                 .contains("ConfigurationManager.initialConf", "setDataStreamAddresses"))
                 .allSatisfy(problem -> assertThat(log)
-                        .filteredOn(line -> line.endsWith(problem))
+                        .filteredOn(line -> line.endsWith(problem + " [workaround_off]"))
                         .singleElement()
                         .asString()
                         .contains("WARN"));

@@ -244,7 +244,7 @@ class ConnectionsTest extends WithEndpoint {
                 .hasMessageContaining("node.s3.insecure");
         assertThatThrownBy(S3Endpoint.newBuilder(s3, used, s3.keys)::start).hasMessageContaining("Cannot listen");
         assertThatThrownBy(S3Endpoint.newBuilder(s3, used, directory.resolve("none"))::start)
-                .hasMessageContaining("secret generate --s3");
+                .hasMessageContaining("There is no file of S3 keys");
         assertThatThrownBy(S3Endpoint.newBuilder(s3, used, s3.keys).setTls(s3.keys, s3.keys)::start)
                 .hasMessageContaining("PEM");
         assertThatThrownBy(S3Endpoint.newBuilder(s3, used, s3.keys)
@@ -285,7 +285,7 @@ class ConnectionsTest extends WithEndpoint {
             keys.reload();
             keys.reload();
             assertThat(keys.get("owner")).isNotNull();
-            assertThat(keys.problem().orElseThrow())
+            assertThat(keys.problem().orElseThrow().sentence())
                     .contains("old keys", "Line ")
                     .doesNotContain(directory.toString());
         }

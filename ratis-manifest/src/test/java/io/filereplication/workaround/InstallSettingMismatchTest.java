@@ -42,7 +42,7 @@ class InstallSettingMismatchTest {
         assertThat(call.closed.get(1, TimeUnit.MINUTES).isOk()).isTrue();
         assertThat(call.replies).isEmpty();
         assertThat(seenByRatis).isEmpty();
-        assertThat(mismatch.problem(GROUP).orElseThrow())
+        assertThat(mismatch.problem(GROUP).orElseThrow().sentence())
                 .contains("the leader n2", "install.snapshot.enabled is " + !expectsChunks + " there");
         time.advance(Duration.ofMinutes(1));
         assertThat(mismatch.problem(GROUP))

@@ -61,7 +61,8 @@ public final class Reasons {
                 .orElse(failure);
     }
 
-    private static List<Throwable> causes(Throwable failure) {
+    /** Returns the failure and its causes, the outermost first. */
+    public static List<Throwable> causes(Throwable failure) {
         List<Throwable> causes = new ArrayList<>();
         for (Throwable cause = failure; cause != null && causes.size() < MAX_CAUSES; cause = cause.getCause()) {
             causes.add(cause);

@@ -14,7 +14,7 @@ import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import java.io.IOException;
@@ -230,12 +230,7 @@ final class KeptRestore {
             } else if (paths.lacksSlash(path)) {
                 streams.err().println(path + " was a directory: write " + path + "/ to restore its files");
             } else {
-                Commit.print(
-                        FindingProto.newBuilder()
-                                .setPath(ByteString.copyFromUtf8(path))
-                                .setOutcome("not kept")
-                                .build(),
-                        command);
+                Commit.print(ByteString.copyFromUtf8(path), PathOutcome.NOT_KEPT, command);
             }
         }
     }

@@ -17,6 +17,7 @@ import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
@@ -277,30 +278,33 @@ public final class Commit {
     }
 
     public static void print(FindingProto finding, ControlCommand command) {
-        String path = Paths.printable(finding.getPath());
-        boolean isDamaged = finding.getOutcome().equals("damaged");
-        boolean isRestore = isDamaged || finding.getOutcome().equals("not kept");
-        boolean removed = finding.getOutcome().equals("removed");
+        print(finding.getPath(), PathOutcome.of(finding), command);
+    }
+
+    public static void print(ByteString name, PathOutcome outcome, ControlCommand command) {
+        String path = Paths.printable(name);
+        boolean isRemoved = outcome == PathOutcome.REMOVED;
         if (command.output.json) {
             Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", finding.getPath().toStringUtf8());
-            json.put(isRestore ? "restored" : "removed", removed);
+            json.put("path", name.toStringUtf8());
+            json.put(isRemoved || outcome == PathOutcome.ABSENT ? "removed" : "restored", isRemoved);
             command.streams.out().println(command.result(json));
-        } else if (removed) {
-            if (!command.output.quiet) {
-                command.streams.out().println(path + " is removed");
-            }
-        } else {
-            command.streams
-                    .err()
-                    .println(
-                            isDamaged
-                                    ? path + " is damaged in the backup, so it is not restored"
-                                    : isRestore
-                                            ? "This node keeps no deleted file " + path
-                                                    + ": 'restore --list' shows the files that it keeps. Another node may have the file"
-                                            : "No file is registered as " + path
-                                                    + ": 'ls' lists the registered files, and 'rm -r' deletes a directory");
+            return;
+        }
+        String line = switch (outcome) {
+            case REMOVED -> path + " is removed";
+            case ABSENT ->
+                "No file is registered as " + path
+                        + ": 'ls' lists the registered files, and 'rm -r' deletes a directory";
+            case NOT_KEPT ->
+                "This node keeps no deleted file " + path
+                        + ": 'restore --list' shows the files that it keeps. Another node may have the file";
+            case DAMAGED -> path + " is damaged in the backup, so it is not restored";
+        };
+        if (!isRemoved) {
+            command.streams.err().println(line);
+        } else if (!command.output.quiet) {
+            command.streams.out().println(line);
         }
     }
 }

@@ -11,6 +11,7 @@ import io.filereplication.cli.session.proto.Spooled.NameProto;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.PathOutcome;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -124,7 +125,7 @@ public final class RmCommand extends ControlCommand {
         }
         try (Spool<Name> absent = Spool.inOrder(NAMES)) {
             commit.runAll(parts, this, entry -> {}, finding -> {
-                boolean isRemoved = finding.getOutcome().equals("removed");
+                boolean isRemoved = PathOutcome.of(finding) == PathOutcome.REMOVED;
                 if (isRemoved || output.json) {
                     Commit.print(finding, this);
                 }
@@ -185,7 +186,7 @@ public final class RmCommand extends ControlCommand {
         }
         // A file that is absent by now was deleted by somebody else, or was named twice.
         commit.runAll(parts, this, entry -> {}, finding -> {
-            if (finding.getOutcome().equals("removed")) {
+            if (PathOutcome.of(finding) == PathOutcome.REMOVED) {
                 Commit.print(finding, this);
             }
         });

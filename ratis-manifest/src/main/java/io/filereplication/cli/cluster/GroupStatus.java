@@ -1,8 +1,10 @@
 package io.filereplication.cli.cluster;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Table;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
@@ -18,6 +20,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Formats the members' status for people and for scripts. */
@@ -114,10 +117,10 @@ public final class GroupStatus {
                     + (writes == null ? "" : ": " + writes.sentence()));
         }
         lines.addAll(table.lines());
-        group.silent().forEach((id, reason) -> lines.add(id + " does not answer: " + reason));
+        group.silent().keySet().forEach(id -> lines.add(group.silence(id).toString()));
         group.nodes().forEach((id, node) -> {
-            group.late(node).ifPresent(late -> lines.add(id + " " + late));
-            node.problems().forEach(problem -> lines.add(id + ": " + problem));
+            group.late(node).ifPresent(late -> lines.add(late.toString()));
+            problems(node).forEach(problem -> lines.add(id + ": " + problem));
             node.failures()
                     .forEach(failure ->
                             lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
@@ -129,6 +132,10 @@ public final class GroupStatus {
                             + Amounts.size(transfer.sizeBytes())));
         });
         return lines.stream().map(Paths::printable).toList();
+    }
+
+    private static Stream<Problem> problems(NodeStatus node) {
+        return node.problemDetails().stream().map(Advice::added);
     }
 
     private static List<Transfer> transfers(NodeStatus node) {
@@ -157,7 +164,9 @@ public final class GroupStatus {
                         "reason",
                         reason,
                         "address",
-                        group.address(id).orElse(null))));
+                        group.address(id).orElse(null),
+                        "problem_details",
+                        List.of(json(group.silence(id))))));
         Map<String, Object> json =
                 ordered("committed_index", committedIndex(), "well", isHealthy(), "members", members);
         json.put("group", name.isEmpty() ? null : name);
@@ -189,7 +198,12 @@ public final class GroupStatus {
                                 "data_stream_address", member.dataStreamAddress(),
                                 "listener", member.isListener()))
                         .toList());
-        json.put("problems", node.problems());
+        json.put("problems", problems(node).map(Problem::sentence).toList());
+        json.put(
+                "problem_details",
+                Stream.concat(problems(node), group.late(node).stream())
+                        .map(GroupStatus::json)
+                        .toList());
         json.put(
                 "failures",
                 node.failures().stream()
@@ -212,6 +226,17 @@ public final class GroupStatus {
         json.put("address", group.address(node.id()).orElse(null));
         json.put("trash", json(node.trash()));
         return json;
+    }
+
+    private static Map<String, Object> json(Problem problem) {
+        return ordered(
+                "code",
+                        problem.code() == Problem.Code.UNKNOWN
+                                ? null
+                                : problem.code().id(),
+                "facts", problem.facts(),
+                "sentence", problem.sentence(),
+                "runbook", problem.code().section());
     }
 
     public static @Nullable Map<String, Object> json(NodeStatus.@Nullable Trash trash) {

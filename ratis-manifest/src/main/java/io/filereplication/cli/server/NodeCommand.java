@@ -5,6 +5,7 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationNode;
@@ -65,7 +66,8 @@ public final class NodeCommand implements Callable<Integer> {
         boolean canJoin = refusal.get().canJoin();
         NodeSettings next = settings.next(canJoin);
         if (next == null) {
-            throw new CommandFailure(ExitCode.USAGE, refusal.get().sentence());
+            throw new CommandFailure(
+                    ExitCode.USAGE, Advice.added(refusal.get().details()).toString());
         }
         streams.out()
                 .println("The group exists already: " + settings.self().getId() + " joins it"

@@ -6,6 +6,7 @@ import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -81,7 +82,7 @@ public final class RecoverCommand implements Callable<Integer> {
             throw new CommandFailure(
                     ExitCode.FAILED, "This user may not use " + e.getFile() + ": recover as the user of the node", e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+            throw new CommandFailure(ExitCode.FAILED, Advice.message(e), e);
         }
     }
 

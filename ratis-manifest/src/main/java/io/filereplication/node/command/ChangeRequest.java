@@ -17,6 +17,7 @@ import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
 import io.filereplication.node.control.proto.ControlProtocol.CopyProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -130,16 +131,18 @@ final class ChangeRequest {
             }
         }
         for (FilePath path : deletes) {
-            conversation.finding(ByteString.copyFrom(path.toUtf8()), there.contains(path) ? "removed" : "absent");
+            conversation.finding(
+                    ByteString.copyFrom(path.toUtf8()),
+                    (there.contains(path) ? PathOutcome.REMOVED : PathOutcome.ABSENT).wireName());
         }
         Set<FilePath> found = restored.stream().map(file -> file.entry().path()).collect(Collectors.toSet());
         for (FilePath path : restores) {
             if (!found.contains(path)) {
-                conversation.finding(ByteString.copyFrom(path.toUtf8()), "not kept");
+                conversation.finding(ByteString.copyFrom(path.toUtf8()), PathOutcome.NOT_KEPT.wireName());
             }
         }
         for (ByteString path : damaged) {
-            conversation.finding(path, "damaged");
+            conversation.finding(path, PathOutcome.DAMAGED.wireName());
         }
         conversation.entries(entries);
         boolean areAllFound = damaged.isEmpty() && there.size() == deletes.size() && restored.size() == restores.size();

@@ -4,9 +4,11 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Problem.Code;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.log.Reasons;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.MemberChangeException;
@@ -29,7 +31,7 @@ final class Failures {
         if (cause instanceof CommandFailure known) {
             return known;
         }
-        String message = Reasons.of(cause);
+        String message = Advice.message(cause);
         if (cause instanceof FileNotRegisteredException) {
             return new CommandFailure(ExitCode.NOT_FOUND, message + ": 'ls' lists the registered files", cause);
         }
@@ -63,7 +65,11 @@ final class Failures {
             return new CommandFailure(ExitCode.UNKNOWN, message + ". Check with 'stat' before you try again", cause);
         }
         if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
-            return new CommandFailure(ExitCode.FAILED, message + ": free some space on this node", cause);
+            return new CommandFailure(
+                    ExitCode.FAILED,
+                    Advice.added(Code.DISK_FULL.problem(message + ": free some space on this node"))
+                            .sentence(),
+                    cause);
         }
         // The message of these two exceptions is only the name of the file.
         if (cause instanceof AccessDeniedException) {

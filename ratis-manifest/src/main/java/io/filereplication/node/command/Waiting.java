@@ -7,6 +7,7 @@ import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.status.WriteOutlook;
 import io.filereplication.time.Deadline;
 import java.time.Duration;
 import java.util.List;
@@ -83,18 +84,16 @@ final class Waiting {
         NodeStatus here = node.group().members().here();
         Map<NodeId, MemberAnswer<NodeStatus>> replies =
                 node.group().members().nodes(MEMBER_TIMEOUT).get();
-        List<NodeId> voters = here.members().stream()
-                .filter(member -> !member.isListener())
-                .map(NodeStatus.Member::id)
-                .toList();
-        List<NodeId> silent = voters.stream()
-                .filter(voter -> !(replies.get(voter) instanceof MemberAnswer.Answered))
-                .toList();
         Set<NodeId> strangers =
                 replies.keySet().stream().filter(node.group()::hasOtherHistory).collect(Collectors.toSet());
-        String reason = new GroupOverview(replies, strangers, -1).isExcluded(here)
+        GroupOverview group = new GroupOverview(replies, strangers, -1);
+        List<NodeId> silent = here.members().stream()
+                .filter(member -> !member.isListener() && !group.nodes().containsKey(member.id()))
+                .map(NodeStatus.Member::id)
+                .toList();
+        String reason = here.members().isEmpty() || group.isExcluded(here)
                 ? NOT_A_MEMBER
-                : reason(voters.size(), silent, here.leader() != null);
+                : reason(WriteOutlook.of(group), silent, here.leader() != null);
         if (!reason.equals(lastReason)) {
             lastReason = reason;
             conversation.notice(reason);
@@ -102,13 +101,10 @@ final class Waiting {
     }
 
     /** For example "Waiting for a majority of the 3 voters: n2, n3 do not answer". */
-    static String reason(int voters, List<NodeId> silent, boolean hasLeader) {
-        if (voters == 0) {
-            return NOT_A_MEMBER;
-        }
+    static String reason(WriteOutlook writes, List<NodeId> silent, boolean hasLeader) {
         String what = "Waiting for other members to copy the files";
-        if (voters - silent.size() <= voters / 2) {
-            what = "Waiting for a majority of the " + voters + " voters";
+        if (!writes.reachesQuorum()) {
+            what = "Waiting for a majority of the " + writes.voters() + " voters";
         } else if (!hasLeader) {
             what = "Waiting for a leader";
         }

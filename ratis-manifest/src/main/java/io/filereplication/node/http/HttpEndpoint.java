@@ -1,5 +1,6 @@
 package io.filereplication.node.http;
 
+import io.filereplication.Problem;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.node.control.Json;
 import io.filereplication.plugin.FileReplicationNode;
@@ -203,17 +204,23 @@ public final class HttpEndpoint implements AutoCloseable {
     }
 
     private Reply page(GroupWatch.Sample sample, HttpHeaders headers) {
-        StatusPage page =
-                new StatusPage(name, node.group().members().here(), probe.notReady(), sample, Instant.now(), runbook);
+        StatusPage page = new StatusPage(
+                name,
+                node.group().members().here(),
+                probe.notReady().stream().map(Problem::sentence).toList(),
+                sample,
+                Instant.now(),
+                runbook);
         return headers.get(HttpHeaderNames.ACCEPT, "").contains("text/html")
                 ? new Reply(HttpResponseStatus.OK, HTML, page.html())
                 : new Reply(HttpResponseStatus.OK, TEXT, page.text());
     }
 
-    private static Reply reasons(List<String> reasons) {
+    private static Reply reasons(List<Problem> reasons) {
         Map<String, Object> reply = new LinkedHashMap<>();
         reply.put("ok", reasons.isEmpty());
-        reply.put("reasons", reasons);
+        reply.put("reasons", reasons.stream().map(Problem::sentence).toList());
+        reply.put("codes", reasons.stream().map(reason -> reason.code().id()).toList());
         return new Reply(
                 reasons.isEmpty() ? HttpResponseStatus.OK : HttpResponseStatus.SERVICE_UNAVAILABLE,
                 "application/json",

@@ -1,68 +1,65 @@
 package io.filereplication.node.http;
 
-import io.filereplication.manifest.StoppedBefore;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.status.RaftHealth;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 
-/**
- * Computes the health and readiness of a node, as lists of reasons without a full stop. An empty list means no problem.
- */
+/** Computes the health and the readiness of a node, as lists of problems. */
 final class NodeProbe {
-    private final FileReplicationNode node;
+    /** The problems of the status that explain missing files. */
+    private static final Set<Code> OF_PULLS = Set.of(Code.PULLING_PAUSED, Code.DISK_FULL, Code.PATH_BLOCKED);
+
+    private final ReplicatedGroup group;
 
     NodeProbe(FileReplicationNode node) {
-        this.node = node;
+        this.group = node.group();
     }
 
-    /** The reasons that only a restart of the node can fix. */
-    List<String> needsRestart() {
-        return node.group().raftProblem().filter(RaftHealth.Problem::needsRestart).stream()
-                .map(RaftHealth.Problem::sentence)
+    /** The problems that only a restart of the node can fix. */
+    List<Problem> needsRestart() {
+        return group.raftProblem().filter(RaftHealth.Problem::needsRestart).map(RaftHealth.Problem::details).stream()
                 .toList();
     }
 
     /** The reasons why files may be missing on this node. */
-    List<String> notReady() {
-        List<String> reasons = new ArrayList<>();
-        node.group().raftProblem().map(RaftHealth.Problem::sentence).ifPresent(reasons::add);
-        StoppedBefore stopped = node.group().manifest().stopped();
-        if (stopped != null) {
-            reasons.add("the log is applied only up to entry " + (stopped.index() - 1) + ": " + stopped.sentence());
-        }
-        if (node.group().fullyCaughtUp()) {
+    List<Problem> notReady() {
+        List<Problem> reasons = new ArrayList<>();
+        group.raftProblem().map(RaftHealth.Problem::details).ifPresent(reasons::add);
+        boolean isCaughtUp = group.fullyCaughtUp();
+        group.members().here().problemDetails().stream()
+                .filter(problem ->
+                        problem.code() == Code.BUILD_TOO_OLD || (!isCaughtUp && OF_PULLS.contains(problem.code())))
+                .forEach(reasons::add);
+        if (isCaughtUp) {
             return reasons;
         }
-        PullerStats stats = node.group().pullStats();
+        Consumer<String> catchingUp = sentence -> reasons.add(Code.CATCHING_UP.problem(sentence));
+        PullerStats stats = group.pullStats();
         if (stats.get(PullNumber.MISSING) > 0) {
-            reasons.add(stats.get(PullNumber.MISSING) + " files of " + stats.get(PullNumber.MISSING_BYTES)
+            catchingUp.accept(stats.get(PullNumber.MISSING) + " files of " + stats.get(PullNumber.MISSING_BYTES)
                     + " bytes are missing, the oldest for "
                     + TimeUnit.MILLISECONDS.toSeconds(stats.get(PullNumber.OLDEST_MISSING_AGE_MS)) + " s; "
                     + stats.get(PullNumber.IN_FLIGHT) + " are being pulled, " + stats.get(PullNumber.UNAVAILABLE)
                     + " are on no member");
         }
-        if (stats.get(PullNumber.PAUSED) > 0) {
-            reasons.add("pulling is paused");
-        }
-        if (stats.get(PullNumber.WITHOUT_ROOM) > 0) {
-            reasons.add(stats.get(PullNumber.WITHOUT_ROOM) + " missing files do not fit on the disk");
-        }
-        if (stats.get(PullNumber.BLOCKED) > 0) {
-            reasons.add("paths that are blocked on the disk: " + stats.get(PullNumber.BLOCKED));
-        }
         if (stats.get(PullNumber.CATCH_UP_DEFERRED) > 0) {
-            reasons.add(stats.get(PullNumber.CATCH_UP_DEFERRED) + " files wait for the next scan");
+            catchingUp.accept(stats.get(PullNumber.CATCH_UP_DEFERRED) + " files wait for the next scan");
         }
-        if (!node.group().catchUpCompleted()) {
-            reasons.add("the first scan has not finished, "
+        if (!group.catchUpCompleted()) {
+            catchingUp.accept("the first scan has not finished, "
                     + stats.get(PullNumber.CATCH_UP_ENTRIES_SCANNED) + " of "
-                    + node.group().manifest().statistics().count() + " entries so far");
+                    + group.manifest().statistics().count() + " entries so far");
         } else if (reasons.isEmpty()) {
-            reasons.add("the manifest may be out of date: no leader is known, or the next scan has not finished");
+            catchingUp.accept("the manifest may be out of date: no leader is known, or the next scan has not finished");
         }
         return reasons;
     }

@@ -5,27 +5,15 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
-import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
  * Renders the jar's copy of docs/operations.md as HTML, so that the runbook is available offline.
- *
- * <p>The first table of the runbook maps the words of a problem to its section:
- *
- * <pre>{@code
- * | `NoLeader`, "No leader" | [There is no leader](#there-is-no-leader) |
- * }</pre>
  */
 final class Runbook {
-    private static final Pattern ROW = Pattern.compile("(?m)^\\| (.*\".*) \\| .*?\\]\\(#([^)]+)\\).* \\|$");
-    private static final Pattern QUOTED = Pattern.compile("\"([^\"]+)\"");
     private static final Pattern HEADING = Pattern.compile("(#+) (.*)");
     /** Keeps the anchor of a renamed section, because users' alerts link to it. */
     private static final Pattern FORMER_ANCHOR = Pattern.compile("<a id=\"([a-z0-9-]+)\"></a>");
@@ -33,17 +21,9 @@ final class Runbook {
     private static final Pattern ITEM = Pattern.compile("(- |\\d+\\. ).*");
 
     private final String markdown;
-    private final Map<String, String> sections = new LinkedHashMap<>();
 
     Runbook(String markdown) {
         this.markdown = markdown;
-        Matcher row = ROW.matcher(markdown);
-        while (row.find()) {
-            Matcher words = QUOTED.matcher(row.group(1));
-            while (words.find()) {
-                sections.putIfAbsent(words.group(1), row.group(2));
-            }
-        }
     }
 
     /** Reads the runbook from the jar. It is empty in a development build without the document. */
@@ -57,14 +37,6 @@ final class Runbook {
 
     boolean isEmpty() {
         return markdown.isEmpty();
-    }
-
-    /** The anchor of the section about {@code problem}. The longest matching phrase wins. */
-    Optional<String> section(String problem) {
-        return sections.keySet().stream()
-                .filter(problem::contains)
-                .max(Comparator.comparingInt(String::length))
-                .map(sections::get);
     }
 
     String page() {

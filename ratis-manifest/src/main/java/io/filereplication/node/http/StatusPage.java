@@ -1,6 +1,8 @@
 package io.filereplication.node.http;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.NodeStatus;
@@ -59,20 +61,32 @@ record StatusPage(
         return sample.group();
     }
 
-    /** One sentence for each problem. Members that report the same problem share a sentence. */
-    private List<String> problems() {
-        List<String> sentences = new ArrayList<>();
-        group().silent()
-                .forEach((id, reason) -> sentences.add(id + " does not answer: " + reason + ". " + lastContact(id)));
-        Map<String, List<String>> reported = new LinkedHashMap<>();
+    /** The problems of all members. Members that report the same problem share it. */
+    private List<Problem> problems() {
+        List<Problem> problems = new ArrayList<>();
+        for (NodeId id : group().silent().keySet()) {
+            Problem silence = group().silence(id);
+            problems.add(silence.code().problem(silence.sentence() + ". " + lastContact(id)));
+        }
+        Map<Problem, List<String>> reported = new LinkedHashMap<>();
         group().nodes().forEach((id, node) -> {
-            group().late(node).ifPresent(late -> sentences.add(id + " " + late));
-            node.problems()
+            group().late(node).ifPresent(problems::add);
+            node.problemDetails()
                     .forEach(problem -> reported.computeIfAbsent(problem, unused -> new ArrayList<>())
                             .add(id.value()));
         });
-        reported.forEach((problem, ids) -> sentences.add(String.join(", ", ids) + ": " + problem));
-        return sentences;
+        reported.forEach((problem, ids) ->
+                problems.add(problem.code().problem(String.join(", ", ids) + ": " + sentence(problem))));
+        return problems;
+    }
+
+    /** The page needs no secret, so it names no file. */
+    private static String sentence(Problem problem) {
+        return switch (problem.code()) {
+            case FILES_DISPLACED -> "The manifest has replaced files of the former history: 'status' names them";
+            case DELETE_BLOCKED -> "Deleted files cannot be removed from this disk: 'status' names one";
+            default -> Advice.added(problem).sentence();
+        };
     }
 
     private String lastContact(NodeId silent) {
@@ -133,7 +147,7 @@ record StatusPage(
     }
 
     String html() {
-        List<String> problems = problems();
+        List<Problem> problems = problems();
         List<String> behind = group().nodes().values().stream()
                 .filter(node -> state(node) == State.BEHIND)
                 .map(node -> node.id().value())
@@ -185,13 +199,13 @@ record StatusPage(
                 summary + " – " + name, sample.rates() == null ? FIRST_REFRESH_SECONDS : REFRESH_SECONDS, body);
     }
 
-    private Html problem(String sentence) {
+    private Html problem(Problem problem) {
         Html help = runbook.isEmpty()
                 ? Html.of("")
                 : Html.of(
-                        " <a href=\"/runbook{}\">What to do</a>",
-                        runbook.section(sentence).map(anchor -> "#" + anchor).orElse(""));
-        return Html.of("<li><bdi>{}</bdi>.{}</li>\n", sentence, help);
+                        " <a href=\"/runbook#{}\">What to do</a>",
+                        problem.code().section());
+        return Html.of("<li><bdi>{}</bdi>.{}</li>\n", problem.sentence(), help);
     }
 
     private Html silentMember(NodeId id) {

@@ -4,12 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.pull.Transfer;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
+import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -67,6 +70,59 @@ class GroupStatusTest {
         assertThat(before.lines(false)).anyMatch(line -> line.contains("does not catch up"));
         assertThat(after.lines(false)).noneMatch(line -> line.contains("does not catch up"));
         assertThat(after.isHealthy()).isFalse();
+    }
+
+    @Test
+    void aProblemIsShownWithItsCodeAndTheCommandsForIt() {
+        Problem lost = Code.LOG_LOST.problem("Lost").with("node", "n1");
+        NodeStatus status = new NodeStatus(
+                NodeId.of("n1"),
+                NodeStatus.Role.FOLLOWER,
+                null,
+                1,
+                1,
+                1,
+                0,
+                0,
+                true,
+                true,
+                1,
+                List.of(),
+                List.of("Lost"),
+                List.of(),
+                Map.of(),
+                null,
+                List.of(lost));
+        MemberProto silent =
+                MemberProto.newBuilder().setId("n2").setReason("refused").build();
+        GroupStatus group = GroupStatus.of(List.of(member(status), silent), -1);
+
+        assertThat(group.lines(false))
+                .contains("n2 does not answer: refused [member_silent]")
+                .anyMatch(line -> line.matches("n1: Lost. With fr: .*'member remove n1'.* \\[log_lost]"));
+        assertThat(group.lines(true).get(0))
+                .contains(
+                        "\"problems\":[\"Lost. With fr: ",
+                        "\"problem_details\":[{\"code\":\"log_lost\",\"facts\":{\"node\":\"n1\"},\"sentence\":\"Lost. With fr: ",
+                        "\"runbook\":\"replace-a-node-that-lost-its-raft-directory\"",
+                        "\"code\":\"member_silent\"");
+    }
+
+    /** The first problem has the code of a later build. The second is as a member of 0.3.0 sends it. */
+    @Test
+    void aProblemWithoutAKnownCodeIsShownAsItsSentence() {
+        NodeStatusProto.Builder status =
+                NodeStatusProto.newBuilder().setId("n1").addProblems("New").addProblems("No leader for 12 s");
+        status.addProblemDetailsBuilder().setCode("of_a_later_build");
+        MemberProto reply = MemberProto.newBuilder()
+                .setId("n1")
+                .setStatus(status.build().toByteString())
+                .build();
+        GroupStatus group = GroupStatus.of(List.of(reply), -1);
+
+        assertThat(group.lines(false)).contains("n1: New", "n1: No leader for 12 s");
+        assertThat(group.lines(true).get(0))
+                .contains("{\"code\":null,\"facts\":{},\"sentence\":\"No leader for 12 s\"");
     }
 
     @Test

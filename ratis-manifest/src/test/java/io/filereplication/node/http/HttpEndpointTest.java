@@ -85,7 +85,9 @@ class HttpEndpointTest {
 
         assertThat(health.statusCode()).isEqualTo(503);
         assertThat(health.headers().firstValue("Content-Type")).hasValue("application/json");
-        assertThat(health.body()).isEqualTo("{\"ok\":false,\"reasons\":[\"The Raft server has not been started\"]}\n");
+        assertThat(health.body())
+                .isEqualTo(
+                        "{\"ok\":false,\"reasons\":[\"The Raft server has not been started\"],\"codes\":[\"raft_stopped\"]}\n");
         assertThat(get("/ready").body()).contains("The Raft server has not been started", "the first scan");
     }
 
@@ -97,7 +99,7 @@ class HttpEndpointTest {
         for (String path : List.of("/health", "/ready")) {
             HttpResponse<String> response = get(path);
             assertThat(response.statusCode()).isEqualTo(200);
-            assertThat(response.body()).isEqualTo("{\"ok\":true,\"reasons\":[]}\n");
+            assertThat(response.body()).isEqualTo("{\"ok\":true,\"reasons\":[],\"codes\":[]}\n");
         }
     }
 

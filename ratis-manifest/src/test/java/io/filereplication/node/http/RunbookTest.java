@@ -2,15 +2,17 @@ package io.filereplication.node.http;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Problem.Code;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** The status page links each problem to its section in docs/operations.md. */
 class RunbookTest {
@@ -25,20 +27,24 @@ class RunbookTest {
     }
 
     @ParameterizedTest
-    @CsvSource(delimiter = '|', textBlock = """
-                    n3 does not answer: no answer within 2000 ms              | a-member-does-not-respond
-                    n2 is 74 log entries behind and does not catch up: look   | a-member-is-behind
-                    but the manifest has the history null: the Raft directory was lost or restored, or | the-files-belong-to-another-history
-                    The Raft directory is empty, but n3 has written to this   | a-first-start-ends-with-exit-code-2
-                    n1: n3 belongs to another history of this group: the      | split-brain-a-group-was-bootstrapped-twice
-                    n1: 2 missing files do not fit on this disk: free some    | the-disk-is-full
-                    n1: Paths that are blocked on this disk: 1. Remove what   | a-path-is-blocked
-                    n1: The Raft log cannot be written: No space left         | a-node-exits-by-itself
-                    n1: A workaround for Ratis is off, because RoleInfo.get   | a-workaround-for-ratis-is-off
-                    n1: No leader for 12 s: check that a majority runs        | there-is-no-leader
-                    """)
-    void aProblemLeadsToItsSection(String problem, String section) {
-        assertThat(runbook.section(problem)).hasValue(section);
+    @EnumSource
+    void eachCodeHasASection(Code code) {
+        assertThat(runbook.page()).contains(" id=\"" + code.section() + "\">");
+    }
+
+    @Test
+    void theTableOfCodesHasEachCodeWithItsSection() throws IOException {
+        List<String> rows = Pattern.compile("(?m)^\\| `([a-z0-9_]+)` \\|.*\\(#([a-z0-9-]+)\\) \\|$")
+                .matcher(Files.readString(Path.of("../docs/operations.md")))
+                .results()
+                .map(row -> row.group(1) + " " + row.group(2))
+                .toList();
+
+        assertThat(rows)
+                .containsExactlyInAnyOrderElementsOf(Stream.of(Code.values())
+                        .filter(code -> code != Code.UNKNOWN)
+                        .map(code -> code.id() + " " + code.section())
+                        .toList());
     }
 
     @Test

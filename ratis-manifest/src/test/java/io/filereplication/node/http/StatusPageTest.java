@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
@@ -23,10 +24,14 @@ class StatusPageTest {
     static final NodeId N1 = NodeId.of("n1");
     static final NodeId N2 = NodeId.of("n2");
     static final NodeId N3 = NodeId.of("n3");
-    private static final Runbook RUNBOOK = new Runbook("| \"does not answer\" | [A member is silent](#silent) |\n");
+    private static final Runbook RUNBOOK = new Runbook("# Operations");
 
     /** A node with one missing file, if {@code failures} is not empty. */
     static NodeStatus node(NodeId id, List<String> problems, List<NodeStatus.Failure> failures) {
+        return withCode(id, Code.UNKNOWN, problems, failures);
+    }
+
+    private static NodeStatus withCode(NodeId id, Code code, List<String> problems, List<NodeStatus.Failure> failures) {
         return new NodeStatus(
                 id,
                 id.equals(N1) ? NodeStatus.Role.LEADER : NodeStatus.Role.FOLLOWER,
@@ -45,8 +50,8 @@ class StatusPageTest {
                 problems,
                 failures,
                 Map.of("missing", (long) failures.size(), "missing_bytes", (failures.size() * 5L) << 20),
-                new NodeStatus.ProcessStatus(
-                        "1.2.3", Duration.ofHours(50), 7L << 30, 9L << 30, Map.of(N1, 1_000_000L)));
+                new NodeStatus.ProcessStatus("1.2.3", Duration.ofHours(50), 7L << 30, 9L << 30, Map.of(N1, 1_000_000L)),
+                problems.stream().map(code::problem).toList());
     }
 
     static NodeStatus.Failure failure(String path, String reason) {
@@ -94,9 +99,27 @@ class StatusPageTest {
         assertThat(page.html())
                 .contains("<title>✖ 1 problem")
                 .contains("n3 does not answer: connection refused. Last contact: 4m 10s ago")
-                .contains("<a href=\"/runbook#silent\">What to do</a>");
+                .contains("<a href=\"/runbook#a-member-does-not-respond\">What to do</a>");
         assertThat(page.html().indexOf("<b>n3</b>")).isLessThan(page.html().indexOf("<b>n1</b>"));
-        assertThat(page.text()).endsWith("problem  n3 does not answer: connection refused. Last contact: 4m 10s ago\n");
+        assertThat(page.text())
+                .endsWith(
+                        "problem  n3 does not answer: connection refused. Last contact: 4m 10s ago [member_silent]\n");
+    }
+
+    @Test
+    void aProblemLinksToTheSectionOfItsCodeAndNamesNoFile() {
+        StatusPage page = page(
+                Set.of(),
+                withCode(N1, Code.HISTORY_MISMATCH, List.of("Any words"), List.of()),
+                withCode(N2, Code.FILES_DISPLACED, List.of("Replaced: salaries.csv"), List.of()),
+                withCode(N3, Code.DELETE_BLOCKED, List.of("Not removed: salaries.csv"), List.of()));
+
+        assertThat(page.html())
+                .contains(
+                        "n1: Any words. With fr: ",
+                        "/runbook#the-files-belong-to-another-history",
+                        "/runbook#a-path-is-blocked");
+        assertThat(page.html() + page.text()).doesNotContain("salaries");
     }
 
     /** Such a node has every file, so it is ready in a way. */

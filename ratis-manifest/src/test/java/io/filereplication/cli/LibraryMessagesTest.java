@@ -1,0 +1,84 @@
+package io.filereplication.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.cli.console.Streams;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.MatchResult;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import picocli.CommandLine;
+
+/** A program that embeds the library has no {@code fr}, so the library's messages name none of its commands and options. */
+class LibraryMessagesTest {
+    private static final Path MANIFEST = Path.of("src", "main", "java", "io", "filereplication");
+    private static final Path CORE = Path.of("..", "replication-core").resolve(MANIFEST);
+    /** Comments and characters are tokens too, so that a quote in them begins no string. */
+    private static final Pattern TOKEN =
+            Pattern.compile("(?s)//[^\\n]*+|/\\*.*?\\*/|'\\\\?.'|\"\"\".*?\"\"\"|\"(?:[^\"\\\\]++|\\\\.)*+\"");
+
+    private static final Pattern OF_FR = commandsAndOptions();
+
+    private static Pattern commandsAndOptions() {
+        List<String> patterns = new ArrayList<>(List.of("\\bfr [a-z]"));
+        collect(
+                "",
+                Main.commandLine(new Streams(InputStream.nullInputStream(), System.out, System.err, false)),
+                patterns);
+        return Pattern.compile(String.join("|", patterns));
+    }
+
+    /** Most commands are ordinary words, so they count only in quotes. */
+    private static void collect(String prefix, CommandLine command, List<String> patterns) {
+        command.getCommandSpec().optionsMap().keySet().stream()
+                .filter(option -> option.startsWith("--"))
+                .forEach(option -> patterns.add(option + "(?![\\w-])"));
+        command.getSubcommands().forEach((name, subcommand) -> {
+            patterns.add(prefix.isEmpty() ? "['`]" + name + "['` ]" : "\\b" + prefix + name + "\\b");
+            collect(name + " ", subcommand, patterns);
+        });
+    }
+
+    private static List<String> offendingStrings(String source) {
+        return TOKEN.matcher(source.replaceAll("\"\\s+\\+ \"", ""))
+                .results()
+                .map(MatchResult::group)
+                .filter(token -> token.startsWith("\"") && OF_FR.matcher(token).find())
+                .toList();
+    }
+
+    @Test
+    void noStringOfTheLibraryNamesACommandOrAnOption() throws IOException {
+        List<Path> sources;
+        try (Stream<Path> files = Stream.concat(Files.walk(CORE), Files.walk(MANIFEST))) {
+            sources = files.filter(file -> file.toString().endsWith(".java"))
+                    .filter(file ->
+                            !file.startsWith(MANIFEST.resolve("cli")) && !file.startsWith(MANIFEST.resolve("node")))
+                    .toList();
+        }
+        List<String> found = new ArrayList<>();
+        for (Path source : sources) {
+            offendingStrings(Files.readString(source)).forEach(text -> found.add(source.getFileName() + ": " + text));
+        }
+
+        assertThat(sources).hasSizeGreaterThan(100);
+        assertThat(found)
+                .as("Name the way out in the terms of the API, and add the command to Advice")
+                .isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"see 'status'", "run fr ls", "start it with --join", "use member\"\n + \" add"})
+    void findsACommandInAStringButNotInAComment(String text) {
+        assertThat(offendingStrings("fail('\"', \"" + text + "\");")).hasSize(1);
+        assertThat(offendingStrings("/* \"" + text + "\" */")).isEmpty();
+    }
+}
