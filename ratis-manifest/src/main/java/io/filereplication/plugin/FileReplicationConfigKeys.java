@@ -194,7 +194,8 @@ public interface FileReplicationConfigKeys {
         int TRANSFERS_DEFAULT = 24;
 
         static int transfers(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.number(properties, TRANSFERS_KEY, TRANSFERS_DEFAULT, 1, ServeConfig.MAX_TRANSFERS, log);
+            return EffectiveValue.number(
+                    properties, TRANSFERS_KEY, TRANSFERS_DEFAULT, 1, ServeConfig.MAX_TRANSFERS, log);
         }
 
         static void setTransfers(RaftProperties properties, int value) {

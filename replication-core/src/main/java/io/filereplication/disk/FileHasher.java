@@ -79,7 +79,7 @@ public final class FileHasher {
     }
 
     /** Returns {@code in} as an input that ends the hashing when the thread is interrupted. {@code name} is used in errors. */
-    public static Input<InterruptedException> interruptible(String name, Disk.Reader in) {
+    public static Input<InterruptedException> interruptible(String name, Input<RuntimeException> in) {
         return (target, position) -> {
             try {
                 if (!Thread.interrupted()) {
@@ -115,7 +115,7 @@ public final class FileHasher {
                 (int) Math.max(1, Math.min(READ_BYTES, in.stamp().sizeBytes())));
         long began = scheduler.nanoTime();
         // One more byte reveals a file that has grown.
-        read(interruptible(name, in), in.stamp().sizeBytes() + 1, buffer, hasher::update, piece -> {
+        read(interruptible(name, in::read), in.stamp().sizeBytes() + 1, buffer, hasher::update, piece -> {
             progress.accept(piece.remaining());
             if (bytesPerSecond > 0) {
                 double due = (double) hasher.position() / bytesPerSecond * TimeUnit.SECONDS.toNanos(1);

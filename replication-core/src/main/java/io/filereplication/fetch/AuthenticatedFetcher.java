@@ -11,11 +11,9 @@ import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
-import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseMessage;
-import io.filereplication.wire.ResponseReader;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.util.ArrayList;
@@ -90,45 +88,47 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         Waiting waiting = new Waiting(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
-        try (FetchRun run = new FetchRun(peer, transport, sessions, config, incoming, waiting, files)) {
-            FetchException end = end(peer, () -> {
-                Stripes stripes = items.get(0).stripes();
-                if (stripes != null && items.size() == 1) {
-                    fetchStriped(peer, files.get(0), stripes, waiting);
-                }
-                run.run();
-            });
-            List<FetchOutcome> outcomes =
-                    files.stream().map(file -> file.outcomeOr(end)).toList();
-            List<FetchException> failures = new ArrayList<>();
-            for (int i = 0; i < items.size(); i++) {
-                if (outcomes.get(i) instanceof FetchOutcome.Failed failure) {
-                    failures.add(failure.reason());
-                    if (failure.reason().kind() == FetchException.Kind.CHECKSUM_MISMATCH) {
-                        health.sentBadBytes(
-                                items.get(i).sender(peer), items.get(i).entry().path());
-                    }
+        FetchRun run = new FetchRun(peer, files, null, this::leftOut, sessions, config, incoming, waiting);
+        FetchException end;
+        try {
+            Stripes stripes = items.get(0).stripes();
+            if (stripes != null && items.size() == 1) {
+                fetchStriped(peer, files, stripes, waiting);
+            }
+            run.run();
+            end = new FetchException(FetchException.Kind.UNREACHABLE, peer + " ended its answer too early");
+        } catch (FetchException e) {
+            end = closed ? new FetchException(FetchException.Kind.CANCELLED, name + " was closed", e) : e;
+        }
+        List<FetchOutcome> outcomes = new ArrayList<>();
+        List<FetchException> failures = new ArrayList<>();
+        for (int i = 0; i < items.size(); i++) {
+            outcomes.add(files.get(i).outcomeOr(end));
+            if (outcomes.get(i) instanceof FetchOutcome.Failed failure) {
+                failures.add(failure.reason());
+                if (failure.reason().kind() == FetchException.Kind.CHECKSUM_MISMATCH) {
+                    health.sentBadBytes(
+                            items.get(i).sender(peer), items.get(i).entry().path());
                 }
             }
-            judge(peer, run.hasResponded(), failures);
-            return outcomes;
         }
+        judge(peer, run.hasResponded(), failures);
+        return outcomes;
     }
 
-    /** Fetches from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest of the file. */
-    private void fetchStriped(NodeId peer, FileReception file, Stripes stripes, Waiting waiting)
+    /** Fetches one file from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest afterwards. */
+    private void fetchStriped(NodeId peer, List<FileReception> file, Stripes stripes, Waiting waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
-        long windowBytes = isWide ? stripes.wideWindowBytes() : 2L * RangePlan.MAX_REQUEST_BYTES;
-        try (StripedRun run = new StripedRun(
-                transport, sessions, config, incoming, waiting, file, stripes, windowBytes, this::leftOut)) {
-            run.run();
+        try {
+            stripes.setWindow(isWide);
+            new FetchRun(peer, file, stripes, this::leftOut, sessions, config, incoming, waiting).run();
         } finally {
             if (isWide) {
                 hasWideWindow.set(false);
             }
         }
-        if (!file.isOver()) {
+        if (!file.get(0).isOver()) {
             stripes.sends(peer);
         }
     }
@@ -136,21 +136,6 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private void leftOut(NodeId peer, FetchException reason) {
         LOG.debug("{}: the other peers send the ranges of {}: {}", name, peer, reason.getMessage());
         judge(peer, false, List.of(reason));
-    }
-
-    @FunctionalInterface
-    private interface Exchange {
-        void run() throws FetchException, InterruptedException;
-    }
-
-    /** Runs the exchange and returns the failure for all files that have no outcome afterwards. */
-    private FetchException end(NodeId peer, Exchange run) throws InterruptedException {
-        try {
-            run.run();
-            return new FetchException(FetchException.Kind.UNREACHABLE, peer + " ended its answer too early");
-        } catch (FetchException e) {
-            return closed ? new FetchException(FetchException.Kind.CANCELLED, name + " was closed", e) : e;
-        }
     }
 
     /** Updates the health of the peer from its failures. Failures of this node's disk and cancellations say nothing about the peer. */
@@ -204,15 +189,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         try {
             ClientSession session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
             ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
-            try (PeerTransport.Response response =
-                    transport.send(peer, Lane.of(length), request.message(), config.connectTimeout())) {
-                try {
-                    return drop(peer, request.response(), response, waiting);
-                } catch (WireException e) {
-                    sessions.failed(peer, session, response, e);
-                    return false;
-                }
+            try (Exchange exchange = sessions.send(peer, session, request, Lane.of(length))) {
+                return drop(peer, exchange, waiting);
             }
+        } catch (WireException e) {
+            return false;
         } catch (FetchException e) {
             LOG.debug("{}: the probe of {} ended: {}", entry.version(), peer, e.getMessage());
             if (e.kind() == FetchException.Kind.UNREACHABLE) {
@@ -223,25 +204,19 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete within the progress timeout. */
-    private boolean drop(NodeId peer, ResponseReader reader, PeerTransport.Response response, Waiting waiting)
+    private boolean drop(NodeId peer, Exchange exchange, Waiting waiting)
             throws FetchException, WireException, InterruptedException {
         long until = waiting.nanoTime() + config.progressTimeout().toNanos();
-        while (!reader.isOver()) {
+        while (!exchange.isOver()) {
             long now = waiting.nanoTime();
             long limit = Math.min(sessions.silenceLimit(peer).nanos(now), until - now);
-            try (PeerTransport.Packet packet = waiting.next(response, limit)) {
-                if (packet == null) {
-                    return false;
-                }
-                for (PacketReader messages = new PacketReader(packet.buffers()); messages.hasNext(); ) {
-                    ResponseMessage message = reader.next(messages);
-                    if (message instanceof ResponseMessage.Frame frame) {
-                        waiting.forBandwidth(incoming, peer, frame.length());
-                    } else if (message instanceof ResponseMessage.Rejected
-                            || message instanceof ResponseMessage.AllRejected) {
-                        return false;
-                    }
-                }
+            ResponseMessage message = limit > 0 ? exchange.next(waiting, limit) : null;
+            if (message instanceof ResponseMessage.Frame frame) {
+                waiting.forBandwidth(incoming, peer, frame.length());
+            } else if (message == null
+                    || message instanceof ResponseMessage.Rejected
+                    || message instanceof ResponseMessage.AllRejected) {
+                return false;
             }
         }
         return true;
@@ -319,22 +294,13 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made, Waiting waiting)
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);
-        ClientSession.Request request = made.apply(session);
-        try (PeerTransport.Response response =
-                transport.send(peer, Lane.SMALL, request.message(), config.connectTimeout())) {
-            try (PeerTransport.Packet packet =
-                    waiting.next(response, config.acknowledgementTimeout().toNanos())) {
-                if (packet == null) {
-                    throw new SilentPeerException(peer + " was silent for " + config.acknowledgementTimeout());
-                }
-                return request.response().next(new PacketReader(packet.buffers()));
-            } catch (WireException e) {
-                sessions.failed(peer, session, response, e);
-                throw e;
-            } catch (SilentPeerException e) {
-                sessions.doubt(peer, session);
-                throw e;
+        try (Exchange exchange = sessions.send(peer, session, made.apply(session), Lane.SMALL)) {
+            ResponseMessage reply =
+                    exchange.next(waiting, config.acknowledgementTimeout().toNanos());
+            if (reply == null) {
+                throw exchange.timedOut(config.acknowledgementTimeout());
             }
+            return reply;
         }
     }
 

@@ -7,9 +7,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 
 /**
@@ -56,11 +54,12 @@ public final class Chain {
     private final Membership membership;
     private final PeerHealth health;
     private final Ticker ticker;
-    private final Map<NodeId, Link> links = new HashMap<>();
+    private final PerMember<Link> links;
 
     Chain(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
         this.self = self;
         this.membership = membership;
+        this.links = new PerMember<>(membership, () -> new Link(ticker.nanoTime()));
         this.health = health;
         this.ticker = ticker;
     }
@@ -92,13 +91,6 @@ public final class Chain {
         }
     }
 
-    private Link link(NodeId peer) {
-        if (!links.containsKey(peer)) {
-            links.keySet().retainAll(membership.members());
-        }
-        return links.computeIfAbsent(peer, unknown -> new Link(ticker.nanoTime()));
-    }
-
     private boolean isFuture(long nanos) {
         return nanos - ticker.nanoTime() > 0;
     }
@@ -110,7 +102,7 @@ public final class Chain {
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */
     public synchronized void relaysBatch(NodeId origin) {
-        link(origin).batchUntil = ticker.nanoTime() + BATCH_MEMORY;
+        links.of(origin).batchUntil = ticker.nanoTime() + BATCH_MEMORY;
     }
 
     /**
@@ -121,7 +113,7 @@ public final class Chain {
         if (isRelayed(entry.sizeBytes())) {
             return true;
         }
-        Link link = link(entry.originNodeId());
+        Link link = links.of(entry.originNodeId());
         if (!isFuture(link.countUntil)) {
             link.countUntil = ticker.nanoTime() + BATCH_MEMORY;
             link.countedBytes = 0;
@@ -153,14 +145,14 @@ public final class Chain {
         Comparator<NodeId> chain = orderFrom(origin);
         return membership.members().stream()
                 .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0)
-                .filter(peer -> health.isWellFor(peer, entry.path()) && !isFuture(link(peer).slowUntil))
+                .filter(peer -> health.isWellFor(peer, entry.path()) && !isFuture(links.of(peer).slowUntil))
                 .sorted(chain.reversed())
                 .toList();
     }
 
     /** How long after {@code begunNanos}, the start of a transfer, {@code relay} may still lack the file. */
     public synchronized Duration grace(NodeId relay, long begunNanos) {
-        Link link = link(relay);
+        Link link = links.of(relay);
         if (isFuture(link.absentUntil)) {
             return SHORT_GRACE;
         }
@@ -170,7 +162,7 @@ public final class Chain {
 
     /** Records that {@code relay} lacked a file after its {@link #grace}. */
     public synchronized void didNotBegin(NodeId relay) {
-        Link link = link(relay);
+        Link link = links.of(relay);
         if (!isFuture(link.absentUntil)) {
             link.absentUntil = ticker.nanoTime() + MEMORY;
         }
@@ -184,17 +176,17 @@ public final class Chain {
 
     /** Records that {@code source} has just sent bytes of a relayed file. */
     synchronized void sent(NodeId source) {
-        link(source).sentNanos = ticker.nanoTime();
+        links.of(source).sentNanos = ticker.nanoTime();
     }
 
     /** The time at which {@code source} last sent bytes of a relayed file. */
     synchronized long sentNanos(NodeId source) {
-        return link(source).sentNanos;
+        return links.of(source).sentNanos;
     }
 
     /** Leaves a slow relay out of the chain for a while. Returns the time at which that ends. */
     synchronized long passOver(NodeId relay) {
-        Link link = link(relay);
+        Link link = links.of(relay);
         boolean isAgain = link.slowFor > 0 && isFuture(link.slowUntil + MEMORY);
         link.slowFor = isAgain ? Math.min(2 * link.slowFor, MEMORY) : FIRST_PAUSE;
         link.slowUntil = ticker.nanoTime() + link.slowFor;

@@ -1,111 +1,162 @@
 package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.Stripes.Absence;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClientSession;
-import io.filereplication.wire.PacketReader;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseMessage;
-import io.filereplication.wire.ResponseReader;
+import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
+import java.util.function.BiConsumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@link Fetcher#fetch}. Requests one range after another and handles the responses in order, on the
- * calling worker.
+ * Fetches files on the calling worker. The requests in flight form a window, in the order of their bytes. The run handles the response to
+ * the first one, the <em>head</em>, while later responses wait in the transport's buffers. Ratis's read-only stream has no flow control, so
+ * only the window bounds the memory.
  *
- * <p>At most two requests are in flight, because Ratis's read-only stream has no flow control. A fetch therefore buffers at most twice
- * {@link RangePlan#MAX_REQUEST_BYTES}, even if this node reads slowly. The second request is sent when the response to the first has begun.
- * On a slow link it is sent before the last chunk, because the two responses would share the link, and the file would grow in bursts that
- * delay each later member of its chain.
+ * <pre>
+ *                   from one peer                          striped: one large file from several peers
+ *   window          two requests of {@link RangePlan}      ranges that {@link Stripes} gives to the peers
+ *   later requests  are not read until they are the head   are polled, to measure their peers
+ *   a peer fails    the run ends                           others send its ranges
+ * </pre>
+ *
+ * <p>Appending in order leaves no holes, so a striped file resumes like any other and is hashed once. Writing each range at its offset would
+ * need a second pass and a record of the holes.
  */
-final class FetchRun implements AutoCloseable {
-    /** Maximum number of consecutive retries of a request because the peer is busy. */
-    private static final int MAX_REPEATS = 8;
+final class FetchRun {
+    /** Maximum number of retries of a request because the only peer is busy. */
+    private static final int MAX_BUSY_RETRIES = 8;
 
     private static final int MAX_REJECTED_SESSIONS = 2;
     private static final Duration BUSY_PAUSE = Duration.ofMillis(250);
     /** A link is slow if a chunk needs this long. One chunk in flight then covers the round trip of the next request. */
     private static final long SLOW_CHUNK_NANOS = Duration.ofMillis(50).toNanos();
+    /** While the head of a striped run is awaited, the other responses are polled this often. */
+    private static final Duration POLL = Duration.ofMillis(10);
+    /** A peer serves each request on its own thread, so a request that follows another one sooner could overtake it. */
+    private static final Duration HEAD_START = Duration.ofMillis(10);
 
-    private final NodeId peer;
-    private final PeerTransport transport;
+    private final NodeId firstPeer;
     private final PeerSessions sessions;
     private final FetchConfig config;
     private final BandwidthLimits<NodeId> incoming;
     private final Waiting waiting;
     private final List<FileReception> files;
     private final RangePlan plan;
-    private final SilenceLimit silenceLimit;
-    /** The pipelined request, which was sent while the previous response is still being received. */
-    private @Nullable InFlight ahead;
-    /** The time spent waiting for the peer since its last useful message. */
-    private long waitedNanos;
-    /** The wait for the latest packet. */
-    private long lastWaitNanos;
+    private final @Nullable Stripes stripes;
+    private final BiConsumer<NodeId, FetchException> onLeftOut;
+    private final List<Request> window = new ArrayList<>();
 
     private long allWaitedNanos;
     private long allFrameBytes;
-    /** The file bytes that the current response has not delivered yet. */
-    private long owedBytes;
+    private boolean hasResponded;
 
-    private int rejectedSessions;
-    private int busyRejections;
-    private boolean responded;
+    /** A request of the window, and the part of its response that has arrived. */
+    private final class Request {
+        final NodeId peer;
+        final RangePlan.Step step;
+        /** Limits a striped run's wait for the session. The window stands still meanwhile, so a silent peer gets little time. */
+        final Waiting forSession;
+        /** Authentic messages that are not handled yet. */
+        final Deque<ResponseMessage> arrived = new ArrayDeque<>();
+        /** Null until the request is sent. */
+        @Nullable
+        Exchange exchange;
+        /** The file bytes that have not arrived yet. */
+        long owedBytes;
+        /** The wait for the latest packet. */
+        long waitedNanos;
 
-    /** A request in flight: its ranges, its session, and the reader of its response. */
-    private record InFlight(
-            RangePlan.Step step, ClientSession session, ResponseReader reader, PeerTransport.Response response)
-            implements AutoCloseable {
-        @Override
-        public void close() {
-            response.close();
+        long heardNanos;
+        long progressNanos;
+        int rejectedSessions;
+        int busyRejections;
+
+        Request(NodeId peer, RangePlan.Step step) {
+            this.peer = peer;
+            this.step = step;
+            this.forSession = waiting.atMost(peer, config.silenceLimit());
+            this.owedBytes = step.bytes();
         }
-    }
 
-    FetchRun(
-            NodeId peer,
-            PeerTransport transport,
-            PeerSessions sessions,
-            FetchConfig config,
-            BandwidthLimits<NodeId> incoming,
-            Waiting waiting,
-            List<FileReception> files) {
-        this.peer = peer;
-        this.transport = transport;
-        this.sessions = sessions;
-        this.config = config;
-        this.incoming = incoming;
-        this.waiting = waiting;
-        this.files = files;
-        this.plan = new RangePlan(files);
-        this.silenceLimit = sessions.silenceLimit(peer);
-    }
+        long offset() {
+            return step.ranges().get(0).offset();
+        }
 
-    /** Fetches until every file has an outcome. An exception is the outcome of all remaining files. */
-    void run() throws FetchException, InterruptedException {
-        for (InFlight head = nextRequest(); head != null; head = nextRequest()) {
-            while (!take(head)) {
-                head = send(head.step());
+        /** A stripe does not await its trailer, which proves no more than the digests and may queue behind other frames. */
+        boolean hasArrived() {
+            return exchange != null && (stripes == null ? exchange.isOver() : owedBytes == 0);
+        }
+
+        void restartTimeouts() {
+            heardNanos = waiting.nanoTime();
+            progressNanos = heardNanos;
+        }
+
+        void close() {
+            if (exchange != null) {
+                exchange.close();
+                exchange = null;
+            } else if (stripes != null) {
+                sessions.abandon(peer);
             }
         }
     }
 
-    private @Nullable InFlight nextRequest() throws FetchException, InterruptedException {
-        InFlight sent = ahead;
-        ahead = null;
-        if (sent != null && isOver()) {
-            sent.close();
-            sent = null;
+    /**
+     * Creates a run.
+     *
+     * @param stripes null if {@code peer} sends all bytes. Otherwise {@code files} has one file
+     * @param onLeftOut is told about each failed peer of a striped run
+     */
+    FetchRun(
+            NodeId peer,
+            List<FileReception> files,
+            @Nullable Stripes stripes,
+            BiConsumer<NodeId, FetchException> onLeftOut,
+            PeerSessions sessions,
+            FetchConfig config,
+            BandwidthLimits<NodeId> incoming,
+            Waiting waiting) {
+        this.firstPeer = peer;
+        this.files = files;
+        this.stripes = stripes;
+        this.onLeftOut = onLeftOut;
+        this.sessions = sessions;
+        this.config = config;
+        this.incoming = incoming;
+        this.waiting = waiting;
+        this.plan = new RangePlan(files);
+    }
+
+    /**
+     * Fetches until every file has an outcome. An exception is the outcome of all remaining files. A striped run throws only if it is
+     * cancelled. It ends early if no peer or only the first one is left, because a run from one peer needs less memory and does not poll.
+     */
+    void run() throws FetchException, InterruptedException {
+        try {
+            while (!isOver() && fillWindow()) {
+                Request head = window.get(0);
+                if (stripes != null) {
+                    pollAll();
+                }
+                do {
+                    advance(head);
+                } while (head.exchange != null && head.exchange.isWithinPacket());
+            }
+        } finally {
+            withdraw(request -> true);
         }
-        if (sent == null) {
-            RangePlan.Step step = plan.next();
-            sent = step == null ? null : send(step);
-        }
-        return sent;
     }
 
     private boolean isOver() {
@@ -113,140 +164,285 @@ final class FetchRun implements AutoCloseable {
         return files.stream().allMatch(FileReception::isOver);
     }
 
-    private InFlight send(RangePlan.Step step) throws FetchException, InterruptedException {
-        waiting.check();
-        ClientSession session = sessions.session(peer, waiting);
-        ClientSession.Request request = session.request(step.ranges());
-        PeerTransport.Response response =
-                transport.send(peer, Lane.of(step.bytes()), request.message(), config.connectTimeout());
-        return new InFlight(step, session, request.response(), response);
-    }
-
-    /** Handles the entire response. Returns false if the request must be retried. */
-    private boolean take(InFlight head) throws FetchException, InterruptedException {
-        boolean heard = false;
-        owedBytes = head.step().bytes();
-        try (head) {
-            while (!head.reader().isOver()) {
-                try (PeerTransport.Packet packet = await(head, heard)) {
-                    PacketReader messages = new PacketReader(packet.buffers());
-                    while (messages.hasNext()) {
-                        ResponseMessage message = head.reader().next(messages);
-                        heard = true;
-                        responded = true;
-                        if (message instanceof ResponseMessage.AllRejected rejected) {
-                            return onAllRejected(rejected.code());
-                        }
-                        handle(head, message);
-                    }
-                }
-                if (isOver()) {
-                    return true;
-                }
-            }
-            return true;
-        } catch (WireException e) {
-            sessions.failed(peer, head.session(), head.response(), e);
-            if (e.kind() != WireException.Kind.SESSION_REJECTED || ++rejectedSessions > MAX_REJECTED_SESSIONS) {
-                throw Failures.broken(peer, e);
-            }
-            return false;
-        } catch (SilentPeerException e) {
-            if (!heard) {
-                sessions.doubt(peer, head.session());
-            }
-            throw e;
+    /** Handles the next message of the head, or gives up a peer that takes too long. */
+    private void advance(Request head) throws FetchException, InterruptedException {
+        if (head.arrived.isEmpty()) {
+            poll(head, stripes == null ? nanosUntilTimeout(head) : POLL.toNanos());
+        }
+        Exchange exchange = head.exchange;
+        if (exchange == null) {
+            return;
+        }
+        ResponseMessage message = head.arrived.poll();
+        if (message == null) {
+            checkTimeouts(head, exchange);
+            return;
+        }
+        handle(head, message);
+        if (head.arrived.isEmpty() && head.hasArrived()) {
+            withdraw(head::equals);
+        }
+        if (stripes == null && !window.isEmpty()) {
+            // Nothing was read meanwhile, so the time on this node's disk must not count against the peer.
+            window.get(0).restartTimeouts();
         }
     }
 
-    /** Waits for the next packet, within the idle timeout and the progress timeout. */
-    private PeerTransport.Packet await(InFlight head, boolean heard) throws FetchException, InterruptedException {
-        long begun = waiting.nanoTime();
-        long waitedBefore = waitedNanos;
-        lastWaitNanos = 0;
-        while (true) {
-            long silence = heard
-                    ? silenceLimit.nanos(waiting.nanoTime())
-                    : config.acknowledgementTimeout().toNanos();
-            long untilProgress = config.progressTimeout().toNanos() - waitedBefore;
-            if (untilProgress < silence && lastWaitNanos >= untilProgress) {
-                throw new FetchException(
-                        FetchException.Kind.UNREACHABLE, peer + " made no progress for " + config.progressTimeout());
-            }
-            if (lastWaitNanos >= silence) {
-                throw new SilentPeerException(peer + " was silent for " + Duration.ofNanos(silence));
-            }
-            PeerTransport.Packet packet =
-                    waiting.next(head.response(), Math.min(silence, untilProgress) - lastWaitNanos);
-            lastWaitNanos = waiting.nanoTime() - begun;
-            if (packet != null) {
-                waitedNanos += lastWaitNanos;
-                allWaitedNanos += lastWaitNanos;
-                return packet;
-            }
-        }
-    }
-
-    private void handle(InFlight head, ResponseMessage message) throws FetchException, InterruptedException {
+    private void handle(Request head, ResponseMessage message) throws FetchException, InterruptedException {
         if (message instanceof ResponseMessage.Acknowledged acknowledged) {
-            progress();
-            head.step().files().get(acknowledged.item()).acknowledged(acknowledged.prefix());
-            requestAheadIfDue();
+            FileReception file = head.step.files().get(acknowledged.item());
+            if (stripes == null) {
+                file.acknowledged(acknowledged.prefix());
+                requestAheadIfDue(head);
+            } else if (!file.continues(acknowledged.prefix())) {
+                // This peer or an earlier one is wrong. The comparison with the manifest tells in the end.
+                leaveOut(stripes, head.peer, Absence.FINAL);
+            }
         } else if (message instanceof ResponseMessage.Rejected rejected) {
-            progress();
-            FileReception file = head.step().files().get(rejected.item());
-            file.failed(Failures.rejected(peer, file.entry().version(), rejected.code()));
+            head.step.files().get(rejected.item()).failed(failure(head, rejected));
         } else if (message instanceof ResponseMessage.Frame frame) {
-            progress();
-            FileReception file = head.step().files().get(frame.item());
-            silenceLimit.waited(lastWaitNanos, waiting.nanoTime());
-            owedBytes -= frame.length();
-            allFrameBytes += frame.length();
+            FileReception file = head.step.files().get(frame.item());
+            if (stripes != null) {
+                stripes.sends(head.peer);
+            }
             file.pollCancelled();
-            file.frame(peer, frame);
-            requestAheadIfDue();
-            waiting.forBandwidth(incoming, peer, frame.length());
+            file.frame(head.peer, frame);
+            requestAheadIfDue(head);
+            waiting.forBandwidth(incoming, head.peer, frame.length());
         }
     }
 
-    private void progress() {
-        waitedNanos = 0;
-        rejectedSessions = 0;
-        busyRejections = 0;
-    }
-
-    private void requestAheadIfDue() throws FetchException, InterruptedException {
-        boolean isFast = allWaitedNanos < (double) SLOW_CHUNK_NANOS * allFrameBytes / Protocol.CHUNK_BYTES;
-        if (ahead == null && (isFast || owedBytes <= Protocol.CHUNK_BYTES)) {
-            RangePlan.Step step = plan.next();
-            ahead = step == null ? null : send(step);
+    /** Returns false if there is nothing to request. */
+    private boolean fillWindow() throws FetchException, InterruptedException {
+        waiting.check();
+        if (stripes != null) {
+            assignStripes(stripes);
+        } else if (window.isEmpty()) {
+            requestNext();
         }
+        return !window.isEmpty();
     }
 
     /**
-     * Handles the rejection of an entire request. If the peer has already sent bytes of this fetch and is busy now, the
-     * request is retried.
+     * Sends the second request when the response to the head has begun. On a slow link it is sent before the head's last chunk, because the
+     * two responses would share the link, and the file would grow in bursts that delay each later member of its chain.
      */
-    private boolean onAllRejected(@Nullable RefusalCode code) throws FetchException, InterruptedException {
-        boolean begun = files.stream().anyMatch(FileReception::hasReceived);
-        if (code != RefusalCode.BUSY || !begun || ++busyRejections > MAX_REPEATS) {
-            throw Failures.rejected(peer, "the request", code);
+    private void requestAheadIfDue(Request head) throws FetchException, InterruptedException {
+        boolean isFast = allWaitedNanos < (double) SLOW_CHUNK_NANOS * allFrameBytes / Protocol.CHUNK_BYTES;
+        if (stripes == null && window.size() == 1 && (isFast || head.owedBytes <= Protocol.CHUNK_BYTES)) {
+            requestNext();
         }
-        if (busyRejections > 1) {
+    }
+
+    private void requestNext() throws FetchException, InterruptedException {
+        RangePlan.Step step = plan.next();
+        if (step != null) {
+            Request request = new Request(firstPeer, step);
+            window.add(request);
+            send(request, 0);
+        }
+    }
+
+    /** Gives each range of the window that has no peer to one, the first range first. */
+    private void assignStripes(Stripes stripes) {
+        FileReception file = files.get(0);
+        long size = file.entry().sizeBytes();
+        long rangeBytes = stripes.rangeBytes();
+        long at = window.isEmpty()
+                ? file.position()
+                : Math.min(file.position(), window.get(0).offset());
+        long limit = at + stripes.windowBytes();
+        for (int i = 0; at < size; at += window.get(i++).step.bytes()) {
+            boolean isLast = i == window.size();
+            long end = Math.min(at + rangeBytes, isLast ? size : window.get(i).offset());
+            if (end > at) {
+                // A gap is always filled, because the ranges behind it have been requested.
+                boolean isWanted = !isLast || (end <= limit && !stripes.hasOnlyFirst());
+                NodeId peer = isWanted ? stripes.assign(end - at, waiting.nanoTime()) : null;
+                if (peer == null) {
+                    return;
+                }
+                List<WantedRange> range = List.of(WantedRange.of(file.entry(), at, end - at));
+                window.add(i, new Request(peer, new RangePlan.Step(range, files)));
+            }
+        }
+    }
+
+    /** Takes all messages that have arrived, and sends the requests whose sessions have opened. So the handshakes overlap. */
+    private void pollAll() throws FetchException, InterruptedException {
+        for (Request request : List.copyOf(window)) {
+            int before;
+            do {
+                before = request.arrived.size();
+                poll(request, 0);
+            } while (request.arrived.size() > before);
+        }
+    }
+
+    /** Sends the request if it is not sent yet, and otherwise receives one message. Waits up to {@code nanos}. */
+    private void poll(Request request, long nanos) throws FetchException, InterruptedException {
+        if (!window.contains(request) || request.hasArrived()) {
+            return;
+        }
+        try {
+            if (request.exchange != null) {
+                receive(request, request.exchange, nanos);
+            } else if (isNextOfItsPeer(request)) {
+                send(request, nanos);
+            }
+        } catch (WireException e) {
+            onBroken(request, e);
+        } catch (FetchException e) {
+            fail(request.peer, e);
+        }
+    }
+
+    /** A peer gets its requests in the order of the file, because the window waits for the earliest range. */
+    private boolean isNextOfItsPeer(Request request) {
+        return window.subList(0, window.indexOf(request)).stream()
+                .allMatch(earlier -> !earlier.peer.equals(request.peer) || isUnderWay(earlier));
+    }
+
+    private boolean isUnderWay(Request request) {
+        return request.exchange != null
+                && (request.exchange.hasResponded() || waiting.nanoTime() - request.heardNanos >= HEAD_START.toNanos());
+    }
+
+    /** A striped run sends the request only if the session opens within {@code nanos}. */
+    private void send(Request request, long nanos) throws FetchException, InterruptedException {
+        NodeId peer = request.peer;
+        waiting.check();
+        ClientSession session = stripes == null
+                ? sessions.session(peer, waiting)
+                : sessions.poll(peer, request.forSession, Duration.ofNanos(nanos));
+        if (session == null) {
+            return;
+        }
+        if (stripes != null
+                && window.stream()
+                        .noneMatch(other -> other.peer.equals(peer) && other.exchange != null && !other.hasArrived())) {
+            stripes.begins(peer, waiting.nanoTime());
+        }
+        Lane lane = stripes == null ? Lane.of(request.owedBytes) : Lane.BULK;
+        request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane);
+        request.restartTimeouts();
+    }
+
+    private void receive(Request request, Exchange exchange, long nanos)
+            throws FetchException, WireException, InterruptedException {
+        boolean beginsPacket = !exchange.isWithinPacket();
+        ResponseMessage message = exchange.next(waiting, nanos);
+        if (message == null) {
+            return;
+        }
+        long now = waiting.nanoTime();
+        hasResponded = true;
+        if (beginsPacket) {
+            request.waitedNanos = now - request.heardNanos;
+            allWaitedNanos += request.waitedNanos;
+        }
+        request.heardNanos = now;
+        if (message instanceof ResponseMessage.Wait) {
+            return;
+        } else if (message instanceof ResponseMessage.AllRejected rejected) {
+            onAllRejected(request, rejected.code());
+            return;
+        } else if (message instanceof ResponseMessage.Rejected rejected && stripes != null) {
+            throw failure(request, rejected);
+        } else if (message instanceof ResponseMessage.Frame frame) {
+            sessions.silenceLimit(request.peer).waited(request.waitedNanos, now);
+            allFrameBytes += frame.length();
+            request.owedBytes -= frame.length();
+            if (stripes != null) {
+                exchange.retain();
+                if (request.hasArrived()) {
+                    stripes.arrived(request.peer, request.step.bytes(), now);
+                }
+            }
+        }
+        request.progressNanos = now;
+        request.arrived.add(message);
+    }
+
+    private long silenceLimitNanos(Request request, long now) {
+        return request.exchange != null && request.exchange.hasResponded()
+                ? sessions.silenceLimit(request.peer).nanos(now)
+                : config.acknowledgementTimeout().toNanos();
+    }
+
+    private long nanosUntilTimeout(Request head) {
+        long now = waiting.nanoTime();
+        return Math.min(
+                silenceLimitNanos(head, now) - (now - head.heardNanos),
+                config.progressTimeout().toNanos() - (now - head.progressNanos));
+    }
+
+    private void checkTimeouts(Request head, Exchange exchange) throws FetchException {
+        long now = waiting.nanoTime();
+        long silence = silenceLimitNanos(head, now);
+        if (now - head.heardNanos >= silence) {
+            fail(head.peer, exchange.timedOut(Duration.ofNanos(silence)));
+        } else if (now - head.progressNanos >= config.progressTimeout().toNanos()) {
+            String message = head.peer + " made no progress for " + config.progressTimeout();
+            fail(head.peer, new FetchException(FetchException.Kind.UNREACHABLE, message));
+        } else if (stripes != null && stripes.takeBack(head.peer, head.step.bytes(), now)) {
+            withdraw(request -> request.peer.equals(head.peer) && !request.hasArrived());
+        }
+    }
+
+    /** A peer that rejects the session has probably restarted, which is no failure of authentication. */
+    private void onBroken(Request request, WireException e) throws FetchException {
+        if (e.kind() != WireException.Kind.SESSION_REJECTED || ++request.rejectedSessions > MAX_REJECTED_SESSIONS) {
+            fail(request.peer, Failures.broken(request.peer, e));
+        } else if (stripes != null) {
+            leaveOut(stripes, request.peer, Absence.BRIEF);
+        } else {
+            request.close(); // the next poll sends it again
+        }
+    }
+
+    /** Retries the request if the only peer has already sent bytes of this fetch, and is busy now. */
+    private void onAllRejected(Request request, @Nullable RefusalCode code)
+            throws FetchException, InterruptedException {
+        boolean mayRetry =
+                stripes == null && code == RefusalCode.BUSY && files.stream().anyMatch(FileReception::hasReceived);
+        if (!mayRetry || ++request.busyRejections > MAX_BUSY_RETRIES) {
+            throw Failures.rejected(request.peer, "the request", code);
+        }
+        request.close();
+        if (request.busyRejections > 1) {
             waiting.sleep(BUSY_PAUSE);
         }
-        return false;
     }
 
-    /** Returns true if the peer sent an authentic response. */
-    boolean hasResponded() {
-        return responded;
+    private static FetchException failure(Request request, ResponseMessage.Rejected rejected) {
+        FileReception file = request.step.files().get(rejected.item());
+        return Failures.rejected(request.peer, file.entry().version(), rejected.code());
     }
 
-    @Override
-    public void close() {
-        if (ahead != null) {
-            ahead.close();
+    private void fail(NodeId peer, FetchException reason) throws FetchException {
+        if (stripes == null) {
+            throw reason;
         }
+        waiting.check();
+        onLeftOut.accept(peer, reason);
+        leaveOut(stripes, peer, Absence.after(reason));
+    }
+
+    private void leaveOut(Stripes stripes, NodeId peer, Absence absence) {
+        stripes.leaveOut(peer, absence, waiting.nanoTime());
+        withdraw(request -> request.peer.equals(peer));
+    }
+
+    /** Closes these requests, and removes them from the window. */
+    private void withdraw(Predicate<Request> which) {
+        List<Request> withdrawn = window.stream().filter(which).toList();
+        window.removeAll(withdrawn);
+        withdrawn.forEach(Request::close);
+    }
+
+    /** Returns true if a peer sent an authentic message. */
+    boolean hasResponded() {
+        return hasResponded;
     }
 }

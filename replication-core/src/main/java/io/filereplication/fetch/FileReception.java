@@ -97,7 +97,7 @@ final class FileReception {
     }
 
     /** Returns true if {@code prefix} is the digest of the bytes that are here. */
-    boolean continues(@Nullable Sha256 prefix) {
+    boolean continues(Sha256 prefix) {
         return item.hasher().digestSoFar().equals(prefix);
     }
 

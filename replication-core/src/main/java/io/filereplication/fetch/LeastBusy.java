@@ -4,9 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,13 +14,12 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Has no I/O and no threads.
  */
 public final class LeastBusy {
-    private final Membership membership;
     private final PeerHealth health;
-    private final Map<NodeId, Link> links = new HashMap<>();
+    private final PerMember<Link> links;
     private long loans;
 
     LeastBusy(Membership membership, PeerHealth health) {
-        this.membership = membership;
+        this.links = new PerMember<>(membership, Link::new);
         this.health = health;
     }
 
@@ -31,13 +28,6 @@ public final class LeastBusy {
         int workers;
         /** The value of {@link LeastBusy#loans} when a worker last chose the peer. */
         long lastLoan;
-    }
-
-    private Link link(NodeId peer) {
-        if (!links.containsKey(peer)) {
-            links.keySet().retainAll(membership.members());
-        }
-        return links.computeIfAbsent(peer, unknown -> new Link());
     }
 
     /** The candidates that have neither failed nor lacked a file recently, in their order. */
@@ -53,17 +43,17 @@ public final class LeastBusy {
      */
     public synchronized @Nullable NodeId borrow(List<NodeId> candidates, FileEntry entry) {
         NodeId best = well(candidates, entry).stream()
-                .min(Comparator.comparingInt((NodeId peer) -> link(peer).workers)
-                        .thenComparingLong(peer -> link(peer).lastLoan))
+                .min(Comparator.comparingInt((NodeId peer) -> links.of(peer).workers)
+                        .thenComparingLong(peer -> links.of(peer).lastLoan))
                 .orElse(null);
         if (best != null) {
-            link(best).workers++;
-            link(best).lastLoan = ++loans;
+            links.of(best).workers++;
+            links.of(best).lastLoan = ++loans;
         }
         return best;
     }
 
     public synchronized void giveBack(NodeId peer) {
-        link(peer).workers = Math.max(0, link(peer).workers - 1);
+        links.of(peer).workers = Math.max(0, links.of(peer).workers - 1);
     }
 }

@@ -114,6 +114,13 @@ final class PeerSessions {
         return null;
     }
 
+    /** Sends a request of {@code session}. */
+    Exchange send(NodeId server, ClientSession session, ClientSession.Request request, Lane lane)
+            throws FetchException, InterruptedException {
+        PeerTransport.Response response = transport.send(server, lane, request.message(), config.connectTimeout());
+        return new Exchange(this, server, session, request.response(), response);
+    }
+
     /** Ends the handshake with {@code server}, unless a worker is waiting for its response. */
     void abandon(NodeId server) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());

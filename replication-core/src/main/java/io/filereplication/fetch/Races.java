@@ -8,9 +8,7 @@ import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -57,13 +55,12 @@ public final class Races {
     private static final long MAX_SLOW_RACE_PAUSE = 64 * SECOND;
 
     private final Chain chain;
-    private final Membership membership;
     private final Ticker ticker;
-    private final Map<NodeId, Link> links = new HashMap<>();
+    private final PerMember<Link> links;
 
     Races(Chain chain, Membership membership, Ticker ticker) {
         this.chain = chain;
-        this.membership = membership;
+        this.links = new PerMember<>(membership, () -> new Link(ticker.nanoTime()));
         this.ticker = ticker;
     }
 
@@ -104,19 +101,12 @@ public final class Races {
         }
     }
 
-    private Link link(NodeId peer) {
-        if (!links.containsKey(peer)) {
-            links.keySet().retainAll(membership.members());
-        }
-        return links.computeIfAbsent(peer, unknown -> new Link(ticker.nanoTime()));
-    }
-
     private boolean isFuture(long nanos) {
         return nanos - ticker.nanoTime() > 0;
     }
 
     private void passOver(NodeId relay) {
-        Link link = link(relay);
+        Link link = links.of(relay);
         link.losses++;
         link.nextRace = chain.passOver(relay);
         link.racePause = FIRST_PAUSE;
@@ -174,7 +164,7 @@ public final class Races {
             this.source = source;
             this.position = position;
             this.noReturnBefore = noReturnBefore;
-            this.link = link(source);
+            this.link = links.of(source);
             this.lossesBefore = link.losses;
             if (!isFuture(chain.sentNanos(source) + MAX_GAP)) {
                 link.reviewed(ticker.nanoTime());

@@ -5,6 +5,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
+import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.PartialFile;
 import java.nio.ByteBuffer;
 import java.util.OptionalLong;
@@ -45,20 +46,19 @@ public final class ResumableFile {
         if (useful < length) {
             partial.truncate(useful);
         }
-        ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(READ_BYTES, useful));
-        while (hasher.position() < useful) {
-            if (Thread.interrupted()) {
-                throw new InterruptedException("Hashing " + partial + " was interrupted");
-            }
+        FileHasher.read(
+                FileHasher.interruptible(
+                        "a partial file", (target, at) -> cancelled.getAsBoolean() ? -1 : partial.read(target, at)),
+                useful,
+                ByteBuffer.allocate((int) Math.min(READ_BYTES, useful)),
+                hasher::update,
+                piece -> {});
+        if (hasher.position() < useful) {
             if (cancelled.getAsBoolean()) {
                 return OptionalLong.empty();
             }
-            buffer.clear().limit((int) Math.min(buffer.capacity(), useful - hasher.position()));
-            if (partial.read(buffer, hasher.position()) < 0) {
-                restart();
-                return OptionalLong.of(0);
-            }
-            hasher.update(buffer.flip());
+            restart();
+            return OptionalLong.of(0);
         }
         if (useful == size && !isComplete()) {
             restart();

@@ -47,6 +47,7 @@ public final class Stripes {
     private final Map<NodeId, Long> pauses = new HashMap<>();
     private final NodeId first;
     private NodeId sender;
+    private long windowBytes;
 
     private Stripes(NodeId first, List<NodeId> others) {
         this.first = first;
@@ -78,13 +79,20 @@ public final class Stripes {
         return returns.isEmpty() && shares.size() == 1 && shares.containsKey(first);
     }
 
-    /** The window of the one file that may use the most memory: at least a chunk for each peer, and some for uneven arrivals. */
-    long wideWindowBytes() {
-        return Math.max(3L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK);
+    /** Sets the window of a run. A wide one has at least a chunk for each peer, and some for uneven arrivals. */
+    void setWindow(boolean isWide) {
+        windowBytes = isWide
+                ? Math.max(3L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK)
+                : 2L * RangePlan.MAX_REQUEST_BYTES;
+    }
+
+    /** All requested ranges lie within this many bytes after the end of the partial file. */
+    long windowBytes() {
+        return windowBytes;
     }
 
     /** The size of a range: if possible, each peer has two in the window, so that its link never idles. */
-    long rangeBytes(long windowBytes) {
+    long rangeBytes() {
         long chunks = windowBytes / CHUNK / (2L * Math.max(1, shares.size()));
         return Math.min(RangePlan.MAX_REQUEST_BYTES, Math.max(1, chunks) * CHUNK);
     }
@@ -163,7 +171,14 @@ public final class Stripes {
         BRIEF,
         /** The peer was silent, which an overloaded machine is too. Each try of a hung peer delays the file. */
         LONG,
-        FINAL
+        FINAL;
+
+        static Absence after(FetchException failure) {
+            if (failure instanceof SilentPeerException) {
+                return LONG;
+            }
+            return failure.kind() == FetchException.Kind.BUSY ? BRIEF : FINAL;
+        }
     }
 
     void leaveOut(NodeId peer, Absence absence, long now) {

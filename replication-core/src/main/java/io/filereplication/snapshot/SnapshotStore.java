@@ -434,7 +434,11 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                         StorageException.Kind.CHANGED, "the link to " + own + " was replaced while it was checked");
             }
             FileHasher.read(
-                    FileHasher.interruptible(own.toString(), in), Long.MAX_VALUE, buffer, digest::update, piece -> {});
+                    FileHasher.interruptible(own.toString(), in::read),
+                    Long.MAX_VALUE,
+                    buffer,
+                    digest::update,
+                    piece -> {});
         }
         String found = HexFormat.of().formatHex(digest.digest());
         if (!found.equalsIgnoreCase(expected)) {

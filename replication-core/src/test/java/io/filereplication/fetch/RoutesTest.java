@@ -291,8 +291,10 @@ final class RoutesTest {
             List<NodeId> all =
                     IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
 
-            assertThat(Stripes.of(all.get(0), all, 1_000 * MIB).wideWindowBytes())
-                    .isEqualTo(mib * MIB);
+            Stripes stripes = Stripes.of(all.get(0), all, 1_000 * MIB);
+            stripes.setWindow(true);
+
+            assertThat(stripes.windowBytes()).isEqualTo(mib * MIB);
         });
     }
 

@@ -41,6 +41,18 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    void theSenderOfAChunkIsKnownWhileItIsAppended() throws Exception {
+        Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), content.length));
+        Map<NodeId, Long> counted = new HashMap<>();
+        ResumableFile file = new ResumableFile(item(entry, content, 0).destination());
+
+        FetchItem item = file.item(bytes -> counted.merge(stripes.sender(), bytes, Long::sum), () -> false);
+
+        assertThat(fetch(item.with(stripes))).isInstanceOf(FetchOutcome.Received.class);
+        assertThat(counted).isEqualTo(Map.of(PEER, sentBy(peer), second.id, sentBy(second), third.id, sentBy(third)));
+    }
+
+    @Test
     void noMoreThanTheWindowIsRequestedAhead() throws Exception {
         FetchItem item = striped(0);
         List<Long> ahead = new ArrayList<>();
