@@ -11,9 +11,13 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
 
 /** The options that give a node its settings. */
 final class SettingsOptions {
@@ -27,146 +31,37 @@ final class SettingsOptions {
     private @Nullable Path config;
 
     @Option(
-            names = "--peer",
-            paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
-            description = "The addresses of a member. Repeat this for each member, this node included ("
-                    + NodeKeys.PEERS + ", with commas). A new group begins with these members.")
-    private List<String> peers = new ArrayList<>();
-
-    @Option(
             names = "-D",
             paramLabel = "KEY=VALUE",
             description = "Any setting: node.*, file.replication.* or raft.*; can be repeated.")
     private List<String> others = new ArrayList<>();
 
-    /** The settings from the options below. */
-    private final Map<String, String> given = new LinkedHashMap<>();
-    /** The options that are paths. Relative paths start at the working directory. */
-    private final Map<String, String> givenPaths = new LinkedHashMap<>();
+    private final Map<NodeKeys.Row, OptionSpec> options = new LinkedHashMap<>();
 
-    @Option(
-            names = "--id",
-            paramLabel = "ID",
-            description = "This node's id; default: the member in --peer with the name of this machine (" + NodeKeys.ID
-                    + ").")
-    void id(@Nullable String id) {
-        give(NodeKeys.ID, id);
-    }
-
-    @Option(
-            names = "--join",
-            arity = "0..1",
-            fallbackValue = "true",
-            description =
-                    "Joins the group if it exists already. If --peer names only this node, it waits for 'member add' ("
-                            + NodeKeys.JOIN + ").")
-    void join(@Nullable String join) {
-        give(NodeKeys.JOIN, join);
-    }
-
-    @Option(
-            names = "--role",
-            paramLabel = "ROLE",
-            description =
-                    "The role with which this node joins: voter (default), or listener, which has every file but no vote ("
-                            + NodeKeys.ROLE + ").")
-    void role(@Nullable String role) {
-        give(NodeKeys.ROLE, role);
-    }
-
-    @Option(
-            names = "--listen",
-            paramLabel = "HOST[:RAFT_PORT:STREAM_PORT]",
-            description =
-                    "The address to listen at, if other members use another address, for example behind NAT or in a container; "
-                            + "default: the address in --peer (" + NodeKeys.LISTEN + ").")
-    void listen(@Nullable String listen) {
-        give(NodeKeys.LISTEN, listen);
-    }
-
-    @Option(
-            names = "--group",
-            paramLabel = "NAME",
-            description = "The group, a UUID or a name; default: " + NodeSettings.DEFAULT_GROUP + " (" + NodeKeys.GROUP
-                    + ").")
-    void group(@Nullable String group) {
-        give(NodeKeys.GROUP, group);
-    }
-
-    @Option(
-            names = "--cluster",
-            paramLabel = "NAME",
-            description = "Distinguishes clusters that share a secret (" + NodeKeys.CLUSTER + ").")
-    void cluster(@Nullable String cluster) {
-        give(NodeKeys.CLUSTER, cluster);
-    }
-
-    @Option(
-            names = "--files",
-            paramLabel = "DIR",
-            description = "The directory for the files; default: DIR/files (" + NodeKeys.FILES + ").")
-    void files(@Nullable String files) {
-        givePath(NodeKeys.FILES, files);
-    }
-
-    @Option(
-            names = "--raft",
-            paramLabel = "DIR",
-            description = "The directory for the Raft log; default: DIR/raft (" + NodeKeys.RAFT + ").")
-    void raft(@Nullable String raft) {
-        givePath(NodeKeys.RAFT, raft);
-    }
-
-    @Option(
-            names = "--secrets",
-            paramLabel = "FILE",
-            description = "The cluster's secrets, or '" + NodeSettings.ENVIRONMENT
-                    + "' for $FILEREPLICATION_SECRETS; default: DIR/secret (" + NodeKeys.SECRETS + ").")
-    void secrets(@Nullable String secrets) {
-        if (NodeSettings.ENVIRONMENT.equals(secrets)) {
-            give(NodeKeys.SECRETS, secrets);
-        } else {
-            givePath(NodeKeys.SECRETS, secrets);
+    /** Adds the option of each setting that has one. */
+    @Spec
+    void addOptions(CommandSpec command) {
+        for (NodeKeys.Row row : NodeKeys.rows()) {
+            if (row.hasOption()) {
+                options.put(row, option(row));
+                command.addOption(options.get(row));
+            }
         }
     }
 
-    @Option(
-            names = "--socket",
-            paramLabel = "FILE",
-            description = "The control socket; default: DIR/control.socket (" + NodeKeys.SOCKET + ").")
-    void socket(@Nullable String socket) {
-        givePath(NodeKeys.SOCKET, socket);
-    }
-
-    @Option(
-            names = "--http",
-            paramLabel = "HOST:PORT",
-            description = "The address for health, readiness and metrics, or '" + NodeSettings.OFF + "'; default: "
-                    + NodeSettings.DEFAULT_HTTP + " (" + NodeKeys.HTTP + ").")
-    void http(@Nullable String http) {
-        give(NodeKeys.HTTP, http);
-    }
-
-    @Option(
-            names = "--s3",
-            paramLabel = "HOST:PORT",
-            description = "The address for S3 clients, whose keys are in DIR/s3-keys; default: " + NodeSettings.OFF
-                    + " (" + NodeKeys.S3 + ").")
-    void s3(@Nullable String s3) {
-        give(NodeKeys.S3, s3);
-    }
-
-    /** Stores an option's value. The parser also calls this for missing options, with null. */
-    private void give(String key, @Nullable String value) {
-        if (value != null) {
-            given.put(key, value);
+    private static OptionSpec option(NodeKeys.Row row) {
+        String sentence = row.description().split("\\.( |$)", 2)[0].replace('`', '\'');
+        String preset = row.preset().isEmpty() ? "" : "; default: " + row.shownPreset();
+        OptionSpec.Builder option = OptionSpec.builder(row.option())
+                .paramLabel(row.form())
+                .description(sentence + preset + " (" + row.key() + ").")
+                .type(String.class);
+        if (row.key().equals(NodeKeys.PEERS)) {
+            option.type(List.class).auxiliaryTypes(String.class);
+        } else if (row.key().equals(NodeKeys.JOIN)) {
+            option.arity("0..1").fallbackValue("true");
         }
-    }
-
-    private void givePath(String key, @Nullable String path) {
-        if (path != null) {
-            givenPaths.put(key, path);
-        }
+        return option.build();
     }
 
     Path directory() {
@@ -183,16 +78,21 @@ final class SettingsOptions {
                 ? NodeProperties.read(config)
                 : NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME));
         values.putAll(NodeProperties.of("-D", others));
-        if (!peers.isEmpty()) {
-            values.put(NodeKeys.PEERS, String.join(",", peers));
-        }
-        values.putAll(given);
-        Path here = Path.of("").toAbsolutePath();
-        for (Map.Entry<String, String> path : givenPaths.entrySet()) {
-            values.put(
-                    path.getKey(),
-                    SettingText.path(here, "--" + path.getKey().substring("node.".length()), path.getValue())
-                            .toString());
+        for (Map.Entry<NodeKeys.Row, OptionSpec> option : options.entrySet()) {
+            NodeKeys.Row row = option.getKey();
+            Object given = option.getValue().getValue();
+            if (given != null) {
+                String text = given instanceof List<?> all
+                        ? all.stream().map(String::valueOf).collect(Collectors.joining(","))
+                        : given.toString();
+                boolean isPath =
+                        row.isPath() && !(row.key().equals(NodeKeys.SECRETS) && text.equals(NodeSettings.ENVIRONMENT));
+                // A relative path in an option starts at the working directory, and one in the file at DIR.
+                Path here = Path.of("").toAbsolutePath();
+                values.put(
+                        row.key(),
+                        isPath ? SettingText.path(here, row.option(), text).toString() : text);
+            }
         }
         return values;
     }

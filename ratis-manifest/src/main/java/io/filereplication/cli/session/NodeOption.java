@@ -24,8 +24,8 @@ public final class NodeOption {
     @Option(
             names = "--socket",
             paramLabel = "FILE",
-            description = "The node's control socket; default: " + NodeKeys.SOCKET + " in DIR/"
-                    + NodeProperties.FILE_NAME + ", or else DIR/" + ControlSocket.DEFAULT_NAME + ".")
+            description = "The node's control socket; default: node.socket in DIR/" + NodeProperties.FILE_NAME
+                    + ", or else DIR/" + ControlSocket.DEFAULT_NAME + ".")
     private @Nullable String socket;
 
     public ControlClient connect() throws CommandFailure {
@@ -54,8 +54,8 @@ public final class NodeOption {
         if (socket != null) {
             return SettingText.path(Path.of(""), "--socket", socket);
         }
-        String configured = NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME))
-                .getOrDefault(NodeKeys.SOCKET, ControlSocket.DEFAULT_NAME);
+        String configured = NodeKeys.value(
+                NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME)), NodeKeys.SOCKET);
         if (configured.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");

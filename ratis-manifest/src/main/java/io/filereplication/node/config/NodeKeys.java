@@ -1,58 +1,157 @@
 package io.filereplication.node.config;
 
+import io.filereplication.node.control.ControlSocket;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 
-/** The keys of a stand-alone node's own settings. {@link NodeSettings} parses their values. */
+/**
+ * The table of a stand-alone node's own settings. The options of {@code fr node}, their help and the table in docs/cli.md are generated
+ * from it. {@link NodeSettings} parses the values.
+ */
 public final class NodeKeys {
-    public static final String ID = "node.id";
-    public static final String GROUP = "node.group";
-    public static final String CLUSTER = "node.cluster";
-    public static final String PEERS = "node.peers";
-    public static final String JOIN = "node.join";
-    public static final String ROLE = "node.role";
-    public static final String LISTEN = "node.listen";
-    public static final String FILES = "node.files";
-    public static final String READERS = "node.files.readers";
-    public static final String RAFT = "node.raft";
-    public static final String SECRETS = "node.secrets";
-    public static final String SOCKET = "node.socket";
-    public static final String HTTP = "node.http";
-    public static final String TLS = "node.tls";
-    public static final String TLS_KEY = "node.tls.key";
-    public static final String TLS_CERTIFICATE = "node.tls.certificate";
-    public static final String TLS_TRUST = "node.tls.trust";
+    private static final Map<String, Row> TABLE = new LinkedHashMap<>();
 
-    public static final String S3 = "node.s3";
-    public static final String S3_DOMAINS = "node.s3.domains";
-    public static final String S3_KEYS = "node.s3.keys";
-    public static final String S3_TLS_KEY = "node.s3.tls.key";
-    public static final String S3_TLS_CERTIFICATE = "node.s3.tls.certificate";
-    public static final String S3_INSECURE = "node.s3.insecure";
+    public static final String ID = option(
+            "node.id",
+            "ID",
+            "",
+            "This node's id; default: the member in `node.peers` with the name of this machine. Its host is"
+                    + " compared first, and then its id. The variable `HOSTNAME` overrides the name.");
+    public static final String PEERS = option(
+            "node.peers",
+            "ID=HOST:RAFT_PORT:STREAM_PORT",
+            "",
+            "The addresses of the members, this node included: repeat the option, or separate them with commas."
+                    + " Required. A new group begins with these members. The first start asks them, and waits up to 30 s for"
+                    + " those that do not answer, or with `node.join` until all have answered.");
+    public static final String JOIN = option(
+            "node.join",
+            "true|false",
+            "false",
+            "Joins the group if it exists already; a node that lists only itself waits for `member add`."
+                    + " Otherwise the listed members add it.");
+    public static final String ROLE = option(
+            "node.role",
+            "ROLE",
+            "voter",
+            "The role with which this node joins: `voter`, or `listener`, which has every file but no vote. A"
+                    + " [listener](operations.md#listeners) never begins a group. A member keeps its role until it is"
+                    + " removed.");
+    public static final String LISTEN = option(
+            "node.listen",
+            "HOST[:RAFT_PORT:STREAM_PORT]",
+            "",
+            "The address to listen at, for example behind NAT or in a container; default: this node's address in"
+                    + " `node.peers`.");
+    public static final String GROUP =
+            option("node.group", "NAME", "files", "The group, a UUID or a name that becomes one.");
+    public static final String CLUSTER =
+            option("node.cluster", "NAME", "", "Distinguishes clusters that share a secret.");
+    public static final String FILES = option("node.files", "DIR", "files", "The directory for the files.");
+    public static final String READERS = setting(
+            "node.files.readers",
+            "USERS",
+            "",
+            "The users who may read the files: `owner`, `group` or `everyone`. Not set: an existing directory"
+                    + " keeps its mode, and a new one is for the node's user only. The secret, deleted files and the Raft"
+                    + " log stay private.");
+    public static final String RAFT = option("node.raft", "DIR", "raft", "The directory for the Raft log.");
+    public static final String SECRETS = option(
+            "node.secrets",
+            "FILE",
+            "secret",
+            "The cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
+    public static final String SOCKET = option(
+            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket. Its path has at most 106 bytes.");
+    public static final String HTTP = option(
+            "node.http",
+            "HOST:PORT",
+            "127.0.0.1:8470",
+            "The address for health, readiness, metrics and a page for a browser, or `off`.");
+    public static final String S3 =
+            option("node.s3", "HOST:PORT", "off", "The address for S3 clients. See the [S3 endpoint](s3.md).");
+    public static final String S3_DOMAINS = setting(
+            "node.s3.domains",
+            "NAMES",
+            "",
+            "The host names of the S3 endpoint, separated by commas. `BUCKET.NAME` then [addresses a"
+                    + " bucket](s3.md#host-names).");
+    public static final String S3_KEYS = setting(
+            "node.s3.keys", "FILE", "s3-keys", "The keys of S3 clients. `secret generate --s3` writes this file.");
+    public static final String S3_TLS_KEY =
+            setting("node.s3.tls.key", "FILE", "", "The PEM file with the key for HTTPS at the S3 endpoint.");
+    public static final String S3_TLS_CERTIFICATE =
+            setting("node.s3.tls.certificate", "FILE", "", "The PEM file with the certificate of that key.");
+    public static final String S3_INSECURE = setting(
+            "node.s3.insecure", "true|false", "false", "Lets the S3 endpoint listen beyond loopback without TLS.");
+    public static final String TLS = setting(
+            "node.tls",
+            "secret",
+            "",
+            "`secret`: [mutual TLS](../SECURITY.md) on both ports, with keys that come from the secret. Not set:"
+                    + " the same beyond loopback, and no TLS on loopback.");
+    public static final String TLS_KEY = setting(
+            "node.tls.key",
+            "FILE",
+            "",
+            "The PEM file with this node's key from [your own authority](operations.md#a-certificate-expires-or-"
+                    + "is-wrong), in place of `node.tls`.");
+    public static final String TLS_CERTIFICATE =
+            setting("node.tls.certificate", "FILE", "", "The PEM file with the certificate of that key.");
+    public static final String TLS_TRUST =
+            setting("node.tls.trust", "FILE", "", "The PEM file with the certificates of the trusted authorities.");
 
-    static final Set<String> KNOWN = Set.of(
-            ID,
-            GROUP,
-            CLUSTER,
-            PEERS,
-            JOIN,
-            ROLE,
-            LISTEN,
-            FILES,
-            READERS,
-            RAFT,
-            SECRETS,
-            SOCKET,
-            HTTP,
-            S3,
-            S3_DOMAINS,
-            S3_KEYS,
-            S3_TLS_KEY,
-            S3_TLS_CERTIFICATE,
-            S3_INSECURE,
-            TLS,
-            TLS_KEY,
-            TLS_CERTIFICATE,
-            TLS_TRUST);
+    static final Set<String> KNOWN = Collections.unmodifiableSet(TABLE.keySet());
 
     private NodeKeys() {}
+
+    /**
+     * One setting.
+     *
+     * @param hasOption false if only the settings file and {@code -D} set it
+     * @param form the form of the value. {@code DIR} and {@code FILE} are paths
+     * @param preset the default, as it would stand in the settings file; empty if there is none
+     * @param description in Markdown. The help has only the first sentence
+     */
+    public record Row(String key, boolean hasOption, String form, String preset, String description) {
+        public String option() {
+            return key.equals(PEERS) ? "--peer" : key.replace("node.", "--");
+        }
+
+        public boolean isPath() {
+            return form.equals("DIR") || form.equals("FILE");
+        }
+
+        /** The default for a reader. */
+        public String shownPreset() {
+            return isPath() && !preset.isEmpty() ? "DIR/" + preset : preset;
+        }
+    }
+
+    public static Collection<Row> rows() {
+        return Collections.unmodifiableCollection(TABLE.values());
+    }
+
+    /** Returns the text of a setting in {@code values}, or its default. */
+    public static String value(Map<String, String> values, String key) {
+        return values.getOrDefault(key, preset(key));
+    }
+
+    static String preset(String key) {
+        return Objects.requireNonNull(TABLE.get(key), key).preset();
+    }
+
+    private static String option(String key, String form, String preset, String description) {
+        TABLE.put(key, new Row(key, true, form, preset, description));
+        return key;
+    }
+
+    private static String setting(String key, String form, String preset, String description) {
+        TABLE.put(key, new Row(key, false, form, preset, description));
+        return key;
+    }
 }

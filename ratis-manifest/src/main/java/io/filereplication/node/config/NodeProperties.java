@@ -22,7 +22,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@value
+ * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@link
  * NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts, and the log has a warning.
  */
 public final class NodeProperties {

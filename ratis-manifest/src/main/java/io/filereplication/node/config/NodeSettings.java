@@ -1,7 +1,6 @@
 package io.filereplication.node.config;
 
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.File;
@@ -85,9 +84,6 @@ public record NodeSettings(
     /** The value of {@link NodeKeys#HTTP} that disables the endpoint. */
     public static final String OFF = "off";
 
-    public static final String DEFAULT_GROUP = "files";
-    public static final String DEFAULT_HTTP = "127.0.0.1:8470";
-
     private static final String ELECTION_TIMEOUT_MIN = "1s";
     private static final String ELECTION_TIMEOUT_MAX = "2s";
     private static final String PREFIX = "node.";
@@ -113,27 +109,27 @@ public record NodeSettings(
     static NodeSettings of(Path directory, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
         RaftProperties properties = properties(values, warnings);
-        String listen = values.get(NodeKeys.LISTEN);
-        if (listen != null && !listen.isBlank()) {
+        String listen = NodeKeys.value(values, NodeKeys.LISTEN);
+        if (!listen.isBlank()) {
             listen(listen, properties);
         }
         Path home = directory.toAbsolutePath().normalize();
         List<RaftPeer> peers = peers(values, warnings);
-        String groupName = name(values, NodeKeys.GROUP, DEFAULT_GROUP, warnings);
+        String groupName = name(values, NodeKeys.GROUP, warnings);
         RaftGroupId group = groupId(groupName);
-        Path raft = path(home, values, NodeKeys.RAFT, "raft", warnings);
+        Path raft = path(home, values, NodeKeys.RAFT, warnings);
         Path log = raft.resolve(group.getUuid().toString());
-        String id = values.getOrDefault(NodeKeys.ID, "");
+        String id = NodeKeys.value(values, NodeKeys.ID);
         boolean hasId = !id.isBlank();
-        RaftPeerRole role = role(values.getOrDefault(NodeKeys.ROLE, ""));
+        RaftPeerRole role = role(NodeKeys.value(values, NodeKeys.ROLE));
         RaftPeer self = RaftPeer.newBuilder(hasId ? self(id, peers) : self(peers, log))
                 .setStartupRole(role)
                 .build();
-        boolean joins = joins(values.getOrDefault(NodeKeys.JOIN, ""), log, warnings);
+        boolean joins = joins(NodeKeys.value(values, NodeKeys.JOIN), log, warnings);
         // A node with a new id is not listed. A node that lists only itself would bootstrap a group of one.
         // A listener cannot bootstrap a group.
         boolean waits = role == RaftPeerRole.LISTENER || !peers.contains(self) || (joins && peers.size() == 1);
-        String secrets = values.getOrDefault(NodeKeys.SECRETS, "secret");
+        String secrets = NodeKeys.value(values, NodeKeys.SECRETS);
         return new NodeSettings(
                 self,
                 with(self, peers),
@@ -141,15 +137,13 @@ public record NodeSettings(
                 groupName,
                 joins,
                 hasId,
-                path(home, values, NodeKeys.FILES, "files", warnings),
-                Readers.of(values.getOrDefault(NodeKeys.READERS, "")),
+                path(home, values, NodeKeys.FILES, warnings),
+                Readers.of(NodeKeys.value(values, NodeKeys.READERS)),
                 raft,
-                SettingText.plain(secrets).equals(ENVIRONMENT)
-                        ? null
-                        : path(home, values, NodeKeys.SECRETS, "secret", warnings),
-                name(values, NodeKeys.CLUSTER, "", warnings),
-                path(home, values, NodeKeys.SOCKET, ControlSocket.DEFAULT_NAME, warnings),
-                address(NodeKeys.HTTP, values.getOrDefault(NodeKeys.HTTP, DEFAULT_HTTP), DEFAULT_HTTP),
+                SettingText.plain(secrets).equals(ENVIRONMENT) ? null : path(home, values, NodeKeys.SECRETS, warnings),
+                name(values, NodeKeys.CLUSTER, warnings),
+                path(home, values, NodeKeys.SOCKET, warnings),
+                address(NodeKeys.HTTP, NodeKeys.value(values, NodeKeys.HTTP), NodeKeys.preset(NodeKeys.HTTP)),
                 S3Settings.of(home, values, warnings),
                 secretTls(values),
                 properties,
@@ -213,8 +207,8 @@ public record NodeSettings(
     }
 
     /** Returns a name exactly as typed. The name must be equal on all nodes, and earlier builds do not trim it. */
-    private static String name(Map<String, String> values, String key, String preset, Consumer<String> warnings) {
-        String name = values.getOrDefault(key, preset);
+    private static String name(Map<String, String> values, String key, Consumer<String> warnings) {
+        String name = NodeKeys.value(values, key);
         if (!name.equals(SettingText.plain(name)) || name.contains(" #")) {
             warnings.accept(key + " is <" + name + ">, and each character between < and > belongs to the name:"
                     + " write it in the same way on every node");
@@ -222,10 +216,9 @@ public record NodeSettings(
         return name;
     }
 
-    private static Path path(
-            Path home, Map<String, String> values, String key, String preset, Consumer<String> warnings)
+    static Path path(Path home, Map<String, String> values, String key, Consumer<String> warnings)
             throws CommandFailure {
-        return SettingText.path(home, key, values.getOrDefault(key, preset), warnings);
+        return SettingText.path(home, key, NodeKeys.value(values, key), warnings);
     }
 
     private static RaftPeerRole role(String text) throws CommandFailure {
@@ -335,7 +328,7 @@ public record NodeSettings(
     /** Returns the members of all lines. */
     private static List<RaftPeer> peers(Map<String, String> values, Consumer<String> warnings) throws CommandFailure {
         Map<String, RaftPeer> peers = new TreeMap<>();
-        for (String line : values.getOrDefault(NodeKeys.PEERS, "").split("\n", -1)) {
+        for (String line : NodeKeys.value(values, NodeKeys.PEERS).split("\n", -1)) {
             Map<String, RaftPeer> ofLine = peers(line);
             ofLine.forEach((id, peer) -> {
                 RaftPeer before = peers.put(id, peer);
@@ -347,7 +340,9 @@ public record NodeSettings(
             PeerText.requireFew(peers.size());
         }
         if (peers.isEmpty()) {
-            throw missing(NodeKeys.PEERS, "--peer", "the group's members");
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "A node needs the group's members: give --peer, or set " + NodeKeys.PEERS + " in the settings");
         }
         return new ArrayList<>(peers.values());
     }
@@ -435,7 +430,7 @@ public record NodeSettings(
     }
 
     private static boolean secretTls(Map<String, String> values) throws CommandFailure {
-        String text = values.getOrDefault(NodeKeys.TLS, "");
+        String text = NodeKeys.value(values, NodeKeys.TLS);
         if (text.isBlank()) {
             return false;
         }
@@ -456,7 +451,7 @@ public record NodeSettings(
 
     private static boolean hasTlsFiles(Map<String, String> values) {
         return Stream.of(NodeKeys.TLS_KEY, NodeKeys.TLS_CERTIFICATE, NodeKeys.TLS_TRUST)
-                .anyMatch(key -> !values.getOrDefault(key, "").isBlank());
+                .anyMatch(key -> !NodeKeys.value(values, key).isBlank());
     }
 
     private static Parameters tls(Path home, Map<String, String> values, Consumer<String> warnings)
@@ -470,7 +465,7 @@ public record NodeSettings(
         File trust = file(home, values, NodeKeys.TLS_TRUST, warnings);
         GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig(key, certificate, trust, true));
         TlsConf stream = TlsConf.newBuilder()
-                .setName(values.getOrDefault(NodeKeys.ID, ""))
+                .setName(NodeKeys.value(values, NodeKeys.ID))
                 .setPrivateKey(new TlsConf.PrivateKeyConf(key))
                 .setKeyCertificates(new TlsConf.CertificatesConf(certificate))
                 .setTrustCertificates(new TlsConf.CertificatesConf(trust))
@@ -483,7 +478,7 @@ public record NodeSettings(
 
     private static File file(Path home, Map<String, String> values, String key, Consumer<String> warnings)
             throws CommandFailure {
-        String text = values.getOrDefault(key, "");
+        String text = NodeKeys.value(values, key);
         if (text.isBlank()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -494,10 +489,5 @@ public record NodeSettings(
             throw new CommandFailure(ExitCode.USAGE, key + " is " + file + ", which cannot be read: name another file");
         }
         return file;
-    }
-
-    private static CommandFailure missing(String key, String option, String what) {
-        return new CommandFailure(
-                ExitCode.USAGE, "A node needs " + what + ": give " + option + ", or set " + key + " in the settings");
     }
 }

@@ -28,7 +28,7 @@ public record S3Settings(
     /** Returns null if the endpoint is off. Relative paths are below {@code home}. */
     static @Nullable S3Settings of(Path home, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
-        String typed = values.getOrDefault(NodeKeys.S3, "");
+        String typed = NodeKeys.value(values, NodeKeys.S3);
         InetSocketAddress address = typed.isBlank() ? null : NodeSettings.address(NodeKeys.S3, typed, "127.0.0.1:9000");
         if (address == null) {
             return null;
@@ -41,15 +41,14 @@ public record S3Settings(
                     "TLS for S3 needs a key and a certificate, each as a PEM file: also set "
                             + (key == null ? NodeKeys.S3_TLS_KEY : NodeKeys.S3_TLS_CERTIFICATE));
         }
-        String insecure = values.getOrDefault(NodeKeys.S3_INSECURE, "");
+        String insecure = NodeKeys.value(values, NodeKeys.S3_INSECURE);
         Boolean isInsecure = insecure.isBlank() ? Boolean.FALSE : SettingText.flag(insecure);
         if (isInsecure == null) {
             throw new CommandFailure(
                     ExitCode.USAGE, NodeKeys.S3_INSECURE + " is '" + insecure + "': write true or false");
         }
-        Path keys =
-                SettingText.path(home, NodeKeys.S3_KEYS, values.getOrDefault(NodeKeys.S3_KEYS, "s3-keys"), warnings);
-        String domains = values.getOrDefault(NodeKeys.S3_DOMAINS, "");
+        Path keys = NodeSettings.path(home, values, NodeKeys.S3_KEYS, warnings);
+        String domains = NodeKeys.value(values, NodeKeys.S3_DOMAINS);
         List<String> names = Stream.of(domains.split("[\\s,]+", -1))
                 .filter(name -> !name.isEmpty())
                 .toList();
@@ -58,7 +57,7 @@ public record S3Settings(
 
     private static @Nullable Path optionalPath(
             Path home, Map<String, String> values, String key, Consumer<String> warnings) throws CommandFailure {
-        String text = values.getOrDefault(key, "");
+        String text = NodeKeys.value(values, key);
         return text.isBlank() ? null : SettingText.path(home, key, text, warnings);
     }
 

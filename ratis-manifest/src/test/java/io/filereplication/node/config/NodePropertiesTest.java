@@ -91,6 +91,10 @@ class NodePropertiesTest {
 
         assertThat(warnings).isEmpty();
         assertThat(all.keySet()).containsAll(NodeKeys.KNOWN).allMatch(KnownSettings::has);
+        assertThat(NodeKeys.rows())
+                .as("the example shows the defaults, and an address for S3")
+                .filteredOn(row -> !row.preset().isEmpty() && !row.key().equals(NodeKeys.S3))
+                .allSatisfy(row -> assertThat(all).containsEntry(row.key(), row.preset()));
         assertThat(read(example, StandardCharsets.UTF_8)).containsOnlyKeys(NodeKeys.PEERS, NodeKeys.TLS);
     }
 

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Matcher;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -302,12 +303,27 @@ class NodeSettingsTest {
     }
 
     @Test
-    void theDocumentNamesEverySetting() throws Exception {
-        String document = Files.readString(Path.of("../docs/cli.md"));
-
-        for (String key : NodeKeys.KNOWN) {
-            assertThat(document).contains("`" + key + "`");
+    void theDocumentHasTheTableOfSettings() throws Exception {
+        StringBuilder table =
+                new StringBuilder("| setting | option | default | meaning |\n| --- | --- | --- | --- |\n");
+        for (NodeKeys.Row row : NodeKeys.rows()) {
+            String option = row.hasOption() ? row.option() : "-D";
+            String preset = row.preset().isEmpty() ? "not set" : "`" + row.shownPreset() + "`";
+            table.append("| `%s` | `%s` | %s | %s |\n".formatted(row.key(), option, preset, row.description()));
         }
+        Path document = Path.of("../docs/cli.md");
+        String updated = Files.readString(document)
+                .replaceFirst(
+                        "(?s)(<!-- begin node settings -->\n).*(<!-- end node settings -->)",
+                        "$1" + Matcher.quoteReplacement(table.toString()) + "$2");
+        if (System.getProperty("readme.update") != null) {
+            Files.writeString(document, updated);
+        }
+
+        assertThat(Files.readString(document))
+                .as("CONTRIBUTING.md has the command that updates the table")
+                .contains(table)
+                .isEqualTo(updated);
     }
 
     @Test
