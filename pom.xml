@@ -56,6 +56,7 @@
     <sqlite.version>3.53.4.0</sqlite.version>
 
     <!-- build -->
+    <commonmark.version>0.33.0</commonmark.version>
     <errorprone.version>2.42.0</errorprone.version>
     <nullaway.version>0.14.3</nullaway.version>
     <palantir-java-format.version>2.103.0</palantir-java-format.version>

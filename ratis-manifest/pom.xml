@@ -114,7 +114,36 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-antrun-plugin</artifactId>
+        <dependencies>
+          <dependency>
+            <groupId>org.commonmark</groupId>
+            <artifactId>commonmark-ext-gfm-tables</artifactId>
+            <version>${commonmark.version}</version>
+          </dependency>
+          <dependency>
+            <groupId>org.commonmark</groupId>
+            <artifactId>commonmark-ext-heading-anchor</artifactId>
+            <version>${commonmark.version}</version>
+          </dependency>
+        </dependencies>
         <executions>
+          <execution>
+            <!-- A node shows this page at /runbook. Only the build needs the Markdown library. -->
+            <id>runbook</id>
+            <phase>generate-resources</phase>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <target>
+                <java sourcefile="${project.basedir}/src/build/RenderRunbook.java" fork="true" classpathref="maven.plugin.classpath" failonerror="true">
+                  <jvmarg value="-XX:TieredStopAtLevel=1" />
+                  <arg value="${project.basedir}/../docs/operations.md" />
+                  <arg value="${project.build.outputDirectory}/io/filereplication/node/http/runbook.html" />
+                </java>
+              </target>
+            </configuration>
+          </execution>
           <execution>
             <!-- The commit for the option 'version' of 'fr'. The file is empty without git, or if the sources are no clone. -->
             <id>commit</id>

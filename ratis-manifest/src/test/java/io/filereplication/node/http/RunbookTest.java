@@ -61,38 +61,18 @@ class RunbookTest {
                 .allSatisfy(id -> assertThat(page).contains(id));
     }
 
+    /** Users' alerts link to these, also after a section was renamed. */
     @Test
-    void aRenamedSectionKeepsItsReleasedAnchor() {
-        assertThat(runbook.page())
-                .contains("<a id=\"all-nodes-get-a-newer-build\"></a>\n<h3 id=\"rolling-upgrade\">")
-                .doesNotContain("&lt;a id");
+    void everyReleasedAnchorIsStillThere() throws IOException {
+        String page = runbook.page();
+
+        assertThat(Files.readAllLines(Path.of("src/test/resources/released/runbook-anchors.txt")))
+                .isNotEmpty()
+                .allSatisfy(anchor -> assertThat(page).contains(" id=\"" + anchor + "\""));
     }
 
     @Test
-    void commandsTablesAndListsAreReadable() {
-        String page = new Runbook("""
-                # Title
-                Two `words` and
-                a [link](#there) and [another](file.md).
-                1. First
-                   of two
-                2. **Second**
-
-                | a | b |
-                | --- | --- |
-                | c | < |
-
-                ```sh
-                # no heading
-                fr rm <PATH>
-                ```
-                """).page();
-
-        assertThat(page)
-                .contains("<h1 id=\"title\">Title</h1>")
-                .contains("<p>Two <code>words</code> and\na <a href=\"#there\">link</a> and another.</p>")
-                .contains("<p class=\"item\">1. First\n   of two</p>", "<p class=\"item\">2. <b>Second</b></p>")
-                .contains("<tr><td>a</td><td>b</td></tr>\n<tr><td>c</td><td>&lt;</td></tr>")
-                .contains("<pre># no heading\nfr rm &lt;PATH&gt;</pre>");
+    void hasTablesAndCommandsButNoLinkToAnotherDocument() {
+        assertThat(runbook.page()).contains("<table>", "<pre><code").doesNotContainPattern("href=\"[^#]");
     }
 }
