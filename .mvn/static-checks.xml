@@ -120,6 +120,8 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
+          <fork>true</fork>
+          <executable>${project.basedir}/javac</executable>
           <annotationProcessorPaths>
             <path>
               <groupId>com.google.errorprone</groupId>

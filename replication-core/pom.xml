@@ -48,7 +48,7 @@
             <configuration>
               <!-- These tests hash many bytes, and only code of the C2 compiler uses the processor's instructions for that. The directives
                    leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output. -->
-              <argLine>@{coverage.argLine} -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
+              <argLine>@{coverage.argLine} ${test.memory} -XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
               <excludes>
                 <exclude>**/simulation/**</exclude>
               </excludes>
@@ -62,7 +62,7 @@
             </goals>
             <configuration>
               <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code. -->
-              <argLine>@{coverage.argLine} -XX:+UseSerialGC</argLine>
+              <argLine>@{coverage.argLine} ${test.memory}</argLine>
               <forkCount>1</forkCount>
               <includes>
                 <include>**/simulation/*Test.java</include>

@@ -237,6 +237,10 @@ final class CheckersBiteTest {
     @ParameterizedTest(name = "{0}")
     @FieldSource("BUGS")
     void findsTheBug(Bug bug) throws Exception {
-        assertThat(SEARCHES.get(bug).get().reports()).isNotEmpty();
+        SeedRange.Result found = SEARCHES.get(bug).get();
+        assertThat(found.reports()).isNotEmpty();
+        if (found.seeds() > 1) {
+            System.out.println("Update the seed of '" + bug + "' to " + (bug.seed() + found.seeds() - 1));
+        }
     }
 }
