@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.log.NodeLog;
@@ -14,6 +15,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BiConsumer;
@@ -39,7 +41,7 @@ final class Counters {
     private final NodeLog log;
     private final Map<PullNumber, LongAdder> totals = new EnumMap<>(PullNumber.class);
     private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
-    private final Map<Pull, Transfer> transfers = new ConcurrentHashMap<>();
+    private final Map<FileEntry, Transfer> transfers = new ConcurrentHashMap<>();
     private final AtomicBoolean haveTimingsFailed = new AtomicBoolean();
 
     Counters(PullerConfig config, Scheduler scheduler, NodeLog log) {
@@ -82,17 +84,51 @@ final class Counters {
         return Objects.requireNonNull(totals.get(PullNumber.PULLED_BYTES)).sum();
     }
 
-    /** Records that {@code pull} has appended a chunk of {@code peer} to a large file, which now has {@code receivedBytes}. */
-    void transferring(Pull pull, NodeId peer, long receivedBytes) {
-        transfers.compute(pull, (same, before) -> {
+    /** Records that a chunk of {@code peer} was appended to a large file, which now has {@code receivedBytes}. */
+    void transferring(FileEntry entry, NodeId peer, long receivedBytes) {
+        transfers.compute(entry, (same, before) -> {
             Set<NodeId> sources = new TreeSet<>(before == null ? List.of() : before.sources());
             sources.add(peer);
-            return new Transfer(pull.path(), pull.entry.sizeBytes(), receivedBytes, List.copyOf(sources));
+            return new Transfer(entry.path(), entry.sizeBytes(), receivedBytes, List.copyOf(sources));
         });
     }
 
-    void transferEnded(Pull pull) {
-        transfers.remove(pull);
+    void transferEnded(FileEntry entry) {
+        transfers.remove(entry);
+    }
+
+    /** Counts the end of a pull whose switch began at {@code begunNanos}. */
+    void published(Pull pull, long begunNanos) {
+        boolean isOwn = pull.entry.originNodeId().equals(config.selfNodeId());
+        time(begunNanos, (timings, took) -> timings.published(pull.entry.sizeBytes(), took));
+        add(isOwn && !pull.findings.fromPeer() ? PullNumber.PUBLISHED_LOCAL : PullNumber.PULLED);
+        if (!isOwn && (pull.occasion == Pull.Occasion.REGISTERED || pull.occasion == Pull.Occasion.REGISTERED_IN_PAUSE)) {
+            time(pull.occasionNanos, PullTimings::registeredToPublished);
+        }
+    }
+
+    /** Adds one pull to the gauges in {@code numbers}. */
+    void addGauges(Pull pull, Map<PullNumber, Long> numbers) {
+        boolean isQueued = pull.state instanceof Pull.Queued;
+        count(numbers, PullNumber.QUEUE_DEPTH, isQueued);
+        count(numbers, PullNumber.IN_FLIGHT, pull.isInFlight());
+        count(numbers, PullNumber.UNAVAILABLE, pull.findings.isUnavailable());
+        count(numbers, PullNumber.WITHOUT_ROOM, pull.failures.lacksSpace() && pull.awaitsFetch());
+        count(numbers, PullNumber.BLOCKED, pull.failures.isBlocked());
+        boolean hasFailed = pull.hasFailed(config.attempts());
+        count(numbers, hasFailed ? PullNumber.CATCH_UP_FAILED : PullNumber.CATCH_UP_IN_FLIGHT, pull.isFoundByScan());
+        if (pull.missing != null) {
+            count(numbers, PullNumber.MISSING, true);
+            numbers.merge(PullNumber.MISSING_BYTES, pull.entry.sizeBytes(), Long::sum);
+            long age = TimeUnit.NANOSECONDS.toMillis(scheduler.nanoTime() - pull.missing.sinceNanos());
+            numbers.merge(PullNumber.OLDEST_MISSING_AGE_MS, age, Math::max);
+        }
+    }
+
+    private static void count(Map<PullNumber, Long> numbers, PullNumber number, boolean is) {
+        if (is) {
+            numbers.merge(number, 1L, Long::sum);
+        }
     }
 
     /** Up to {@code limit} running transfers, by path. */

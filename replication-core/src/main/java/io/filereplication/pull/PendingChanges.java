@@ -51,7 +51,8 @@ import org.jspecify.annotations.Nullable;
  * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference between the
  * manifest and the published files then counts as one change.
  *
- * <p>Thread-safe. All methods are short and work in memory, because the apply thread calls them.
+ * <p>Thread-safe, and not part of the {@link Owner}'s state: the store must know of a change as soon as the apply thread has returned. All methods
+ * are short and work in memory.
  */
 final class PendingChanges {
     /** A new state for some paths: each path gets a file or loses its file. */
@@ -261,13 +262,17 @@ final class PendingChanges {
         return largest;
     }
 
-    /** Records that all bytes of this file are here. Returns true if an unfinished change has its path. */
-    synchronized boolean arrived(FileEntry entry) {
+    /** Records that all bytes of this file are here. */
+    synchronized void arrived(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
         if (group != null) {
             toCheck.add(group);
         }
-        return group != null;
+    }
+
+    /** Returns true if a switch may have work: a change must be checked, or single files wait. Nothing is published during a comparison. */
+    synchronized boolean mayPublish(boolean areSingleFilesWaiting) {
+        return buffered == null && (areSingleFilesWaiting || !toCheck.isEmpty());
     }
 
     /**
@@ -340,12 +345,14 @@ final class PendingChanges {
         }
     }
 
-    /** Records that this step failed on the disk. Its group is suspended, but still accepts later changes. */
-    synchronized void failed(State step) {
+    /** Records that this step failed on the disk. Its group is suspended, but still accepts later changes. Returns false if the step is forgotten. */
+    synchronized boolean failed(State step) {
         ChangeGroup group = groupOf(step);
-        if (group != null && group.begun == step) {
-            suspended.add(group);
+        if (group == null || group.begun != step) {
+            return false;
         }
+        suspended.add(group);
+        return true;
     }
 
     /** Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the obstacle. */

@@ -1,8 +1,7 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
-import io.filereplication.ManifestView;
-import io.filereplication.pull.Pull.Occasion;
+import io.filereplication.FilePath;
 import io.filereplication.store.LocalFiles;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,20 +17,18 @@ public final class PinnedFiles implements AutoCloseable {
     private static final int MAX_OFFERS = 1_000;
 
     private final List<FileEntry> entries;
-    private final Pins pins;
-    private final PullQueue queue;
-    private final ManifestView manifest;
+    private final PullParts parts;
+    private final Pulls pulls;
     private final LocalFiles files;
     private List<FileEntry> missing;
 
-    PinnedFiles(List<FileEntry> entries, Pins pins, PullQueue queue, ManifestView manifest, LocalFiles files) {
+    PinnedFiles(List<FileEntry> entries, PullParts parts, Pulls pulls) {
         this.entries = new ArrayList<>(entries);
-        this.pins = pins;
-        this.queue = queue;
-        this.manifest = manifest;
-        this.files = files;
+        this.parts = parts;
+        this.pulls = pulls;
+        this.files = parts.files();
         this.missing = this.entries;
-        pins.add(this.entries);
+        parts.pins().add(this.entries);
     }
 
     /** Returns the first file that is neither published nor kept, or null if all are here. */
@@ -47,7 +44,7 @@ public final class PinnedFiles implements AutoCloseable {
 
     /** A deleted file whose content is registered again must be hashed first. */
     private boolean isKept(FileEntry entry) {
-        return isRegistered(entry) ? files.isPublishable(entry) : files.isKept(entry);
+        return parts.isRegistered(entry) ? files.isPublishable(entry) : files.isKept(entry);
     }
 
     /**
@@ -56,31 +53,25 @@ public final class PinnedFiles implements AutoCloseable {
      * @return false if the peers do not send a file that is no longer registered, so that only a later index can be completed
      */
     public boolean fetchMissing() {
-        for (FileEntry entry : missing.subList(0, Math.min(missing.size(), MAX_OFFERS))) {
-            Pull pull = queue.find(entry);
-            if (pull == null && !isHere(entry)) {
-                var unused = queue.offer(entry, Occasion.VIEW);
-            } else if (pull != null && (pull.unavailable || queue.hasFailed(pull)) && !isRegistered(entry)) {
-                return false;
-            }
-        }
-        return true;
+        return parts.owner().call(() -> missing.stream().limit(MAX_OFFERS).allMatch(this::fetch));
     }
 
-    private boolean isRegistered(FileEntry entry) {
-        FileEntry registered = manifest.get(entry.path());
-        return registered != null && registered.version().equals(entry.version());
+    private boolean fetch(FileEntry entry) {
+        Pull pull = pulls.find(entry);
+        if (pull == null && !isHere(entry)) {
+            pulls.offer(entry, Pull.Occasion.VIEW);
+        }
+        return pull == null
+                || !(pull.findings.isUnavailable() || pull.hasFailed(parts.config().attempts()))
+                || parts.isRegistered(entry);
     }
 
     /** Ends the pulls that only this view needed. Idempotent. */
     @Override
     public void close() {
-        pins.remove(entries);
-        for (FileEntry entry : missing) {
-            if (!isRegistered(entry)) {
-                queue.unpinned(entry);
-            }
-        }
+        parts.pins().remove(entries);
+        List<FilePath> outdated = missing.stream().filter(entry -> !parts.isRegistered(entry)).map(FileEntry::path).toList();
+        parts.owner().post(() -> outdated.forEach(pulls::endOutdated));
         missing = List.of();
     }
 }

@@ -5,181 +5,180 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
-import java.util.HashSet;
-import java.util.NavigableMap;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/**
- * The pull of one version of a file, from the queue until the file is published.
- *
- * <p>One part of the puller owns the pull at a time, and the {@link State} says which. {@link PullQueue} can end a pull in any state.
- */
+/** One file on its way to this node: its state, and the facts that outlast a state. {@link Pulls} has the transitions, and only the {@link Owner} uses a pull. */
 final class Pull {
-    private static final Logger LOG = LoggerFactory.getLogger(Pull.class);
+    sealed interface State {}
 
-    /** The stage of a pull. An ordinary pull passes through the first four states, in order. */
-    enum State {
-        /** The pull waits in the {@link PullQueue} for a worker. */
-        QUEUED,
-        /** A {@link PullWorker} turns the bytes into a kept file. */
-        FETCHING,
-        /** The {@link PublishQueue} has the kept file. */
-        PUBLISHING,
-        /** The file is published, found here, superseded, or deferred. */
-        ENDED,
+    /**
+     * Waits in the {@link PullQueue} for a worker.
+     *
+     * @param turn lower numbers are served first
+     * @param startsAt the first peer to try, if it is known: the requester of a hold, or the peer that a worker has resolved
+     * @param hold the request, if the purpose is {@link Job.Purpose#HOLD}
+     */
+    record Queued(
+            Job.Purpose purpose,
+            long turn,
+            long sinceNanos,
+            @Nullable NodeId startsAt,
+            @Nullable Hold hold) implements State {}
+
+    /** A worker has the item. {@code memberChanges} is {@link MemberWatch#changes} at the start. */
+    record Running(Job.Purpose purpose, Job.Item item, long memberChanges) implements State {}
+
+    /** A try has failed, and the timer will queue the pull again. */
+    record AwaitsRetry(long dueNanos, Scheduler.Cancellable timer) implements State {}
+
+    /** The states without fields. */
+    enum Stage implements State {
         /** The kept file waits for the other files of its change. */
         AWAITS_CHANGE,
-        /** A try has failed, and a timer will queue the pull again. */
-        AWAITS_RETRY,
-        /** A worker hashes a file of unknown content at the path. */
-        VERIFYING;
-
-        /** Returns true if a worker or the {@link PublishQueue} has the pull. */
-        boolean isInFlight() {
-            return this == FETCHING || this == PUBLISHING || this == VERIFYING;
-        }
-
-        private boolean mayFollow(State last) {
-            return switch (this) {
-                case QUEUED -> last != QUEUED && last != PUBLISHING;
-                case FETCHING, VERIFYING -> last == QUEUED;
-                case PUBLISHING, AWAITS_CHANGE -> last != VERIFYING;
-                case AWAITS_RETRY -> last.isInFlight();
-                case ENDED -> true;
-            };
-        }
+        /** The kept file waits for the next switch. */
+        AWAITS_SWITCH,
+        /** The {@link PublishWorker} has the file. */
+        PUBLISHING,
+        /** The pull is being created. */
+        NEW,
+        /** The file is published, found here, held, superseded or deferred. */
+        ENDED
     }
 
     /** The reason for a pull. */
     enum Occasion {
+        /** Another member is about to register the file. The pull has no version, and ends when the file is kept. */
+        HOLD,
         /** The file was just registered, or was requested. */
         REGISTERED,
+        /** The file was registered while pulling was paused. */
+        REGISTERED_IN_PAUSE,
         /** A scan found the file missing. */
         SCAN,
         /** The file was here, but its bytes are gone or have changed. */
         DAMAGE,
         /** A view or a reader needs the file, which may no longer be registered. */
         VIEW,
-        /**
-         * A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and counts as missing only if its
-         * hash is wrong.
-         */
-        DOUBT
+        /** A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and is missing only if the hash is wrong. */
+        DOUBT;
+
+        /** Returns true if the other members should have the file already, because it is not new. */
+        boolean isCatchingUp() {
+            return this != HOLD && this != REGISTERED;
+        }
     }
 
-    final FileEntry entry;
-    final Occasion occasion;
-    final long createdAtNanos;
-
-    private volatile State state = State.QUEUED;
-    /** True if the work on this pull should stop, because the pull has ended or the puller closes. */
-    volatile boolean cancelled;
-
-    /** True if the pull was queued while pulling was paused. */
-    volatile boolean wasPaused;
-
-    // Facts for readiness and statistics. The queue changes them under its lock.
-    /** True if the file is known to be missing. False while a recorded file is only in doubt. */
-    boolean missing;
-
-    long missingSinceNanos;
-    /** True if a scan found this version missing, or an older version that this pull replaced. */
-    boolean foundByScan;
-    /** True if every member has responded that it does not have the file. */
-    boolean unavailable;
-    /** The log has replaced or deleted this version, so the pull lasts only while a change or a view needs it. */
-    boolean isOutdated;
-    /** True if the last try failed for lack of disk space. */
-    boolean withoutSpace;
-    /** True if renaming the kept file to its path has failed repeatedly. */
-    boolean blocked;
-
-    // Waiting and retries. The queue changes these under its lock.
-    /** The sub-queue in which this pull waits, by {@link #turn}; null if there is none. */
-    @Nullable
-    NavigableMap<Long, Pull> line;
-    /** Position in {@link #line}. Lower numbers are served first. */
-    long turn;
-
-    long queuedAtNanos;
-    /** Number of failed attempts that count against {@link PullerConfig#attempts()}. */
-    int attempts;
-    /** Consecutive tries that did not count as attempts. They only make the pauses longer. */
-    int uncounted;
-    /** Why the last try failed. */
-    @Nullable
-    String lastReason;
-    /** The time at which {@link #timer} starts the next try. */
-    long dueNanos;
-
-    Scheduler.@Nullable Cancellable timer;
-
-    // Findings of the workers. Only the worker that has the pull changes them.
-    /** The first peer to try, if a worker has resolved it and returned the pull to the queue. */
-    @Nullable
-    NodeId startsAt;
     /**
-     * True if the file at the path has other content or could not be read, so that the next try fetches from the peers. The try after that
-     * checks the path again: the disk may have recovered, or an operator may have restored the only good copy.
+     * The file is known to be missing.
+     *
+     * @param foundByScan true if a scan found this version missing, or an older one that it replaced. Readiness waits for such files
      */
-    boolean skipsPath;
-    /** True if a peer sent some of the bytes. */
-    boolean fromPeer;
-    /** Peers that sent bad bytes of this version. They are tried last. */
-    final Set<NodeId> sentBadBytes = new HashSet<>();
-    /** Peers whose last response was that they do not have the file. */
-    final Set<NodeId> withoutFile = new HashSet<>();
+    record Missing(long sinceNanos, boolean foundByScan) {}
+
+    /**
+     * The failed tries.
+     *
+     * @param attempts those that count against {@link PullerConfig#attempts()}
+     * @param uncounted the tries since the last attempt that do not count. They only make the pauses longer
+     * @param lacksSpace true if the last try found too little disk space
+     * @param isBlocked true if the rename of the kept file to its path has used up the attempts
+     */
+    record Failures(int attempts, int uncounted, @Nullable String reason, boolean lacksSpace, boolean isBlocked) {
+        static final Failures NONE = new Failures(0, 0, null, false, false);
+
+        Failures plusAttempt(String why) {
+            return new Failures(attempts + 1, 0, why, false, isBlocked);
+        }
+
+        Failures plusUncounted(String why, boolean forSpace) {
+            return new Failures(attempts, uncounted + 1, why, forSpace, isBlocked);
+        }
+
+        Failures blockedAfter(int maxAttempts) {
+            return new Failures(attempts, uncounted, reason, lacksSpace, !lacksSpace && attempts >= maxAttempts);
+        }
+
+        Failures withShortPauses(int maxAttempts) {
+            return new Failures(Math.min(attempts, maxAttempts), 0, reason, lacksSpace, isBlocked);
+        }
+    }
+
+    /** Changes once, when the file of a hold is registered. So do the occasion and its time. */
+    FileEntry entry;
+
+    Occasion occasion;
+    long occasionNanos;
+
+    State state = Stage.NEW;
+    /** Null while the file is only in doubt, or is not registered. */
+    @Nullable
+    Missing missing;
+
+    Job.Findings findings = Job.Findings.NONE;
+    Failures failures = Failures.NONE;
 
     Pull(FileEntry entry, Occasion occasion, long nowNanos) {
         this.entry = entry;
         this.occasion = occasion;
-        this.createdAtNanos = nowNanos;
-        this.queuedAtNanos = nowNanos;
+        this.occasionNanos = nowNanos;
+    }
+
+    static String nameOf(State state) {
+        return state instanceof Stage ? state.toString() : state.getClass().getSimpleName();
     }
 
     FilePath path() {
         return entry.path();
     }
 
-    /** Returns true if the other members should have the file already, because it was not registered just now. */
-    boolean isCatchingUp() {
-        return occasion != Occasion.REGISTERED || wasPaused;
+    boolean hasVersion() {
+        return occasion != Occasion.HOLD;
     }
 
-    State state() {
-        return state;
+    boolean isOf(FileEntry version) {
+        return hasVersion() && entry.version().equals(version.version());
     }
 
-    boolean hasEnded() {
-        return state == State.ENDED;
+    boolean isFoundByScan() {
+        return missing != null && missing.foundByScan();
     }
 
-    /** Changes the state, and logs the reason. Returns false and does nothing if the pull has ended. */
-    synchronized boolean become(State next, String reason) {
-        if (hasEnded()) {
-            return false;
-        }
-        if (!next.mayFollow(state)) {
-            throw new IllegalStateException(this + " cannot become " + next + " (" + reason + ")");
-        }
-        if (LOG.isDebugEnabled()) {
-            LOG.debug("{}: {} -> {} ({})", entry.version(), state, next, reason);
-        }
-        state = next;
-        return true;
+    /** Returns true if the pull waits for a worker that would fetch the file. */
+    boolean awaitsFetch() {
+        return state instanceof AwaitsRetry || (state instanceof Queued && !verifies());
     }
 
-    /** Describes the failed tries. Call this only if a try has failed. */
+    /** Returns true if the file at the path is being hashed, or waits for that. */
+    boolean verifies() {
+        return (state instanceof Queued queued && queued.purpose() == Job.Purpose.VERIFY)
+                || (state instanceof Running running && running.purpose() == Job.Purpose.VERIFY);
+    }
+
+    boolean isInFlight() {
+        return state instanceof Running || state == Stage.AWAITS_SWITCH || state == Stage.PUBLISHING;
+    }
+
+    /** Returns true if the pull has used up its normal attempts, and waits for a retry. */
+    boolean hasFailed(int maxAttempts) {
+        return state instanceof AwaitsRetry && failures.attempts() >= maxAttempts;
+    }
+
+    /** Describes the failed tries; null if there was none. */
+    @Nullable
     PullFailure failure(long nowNanos) {
-        long wait = state == State.AWAITS_RETRY ? Math.max(0, dueNanos - nowNanos) : 0;
-        return new PullFailure(entry.version(), attempts, String.valueOf(lastReason), Duration.ofNanos(wait));
+        long wait = state instanceof AwaitsRetry awaits ? Math.max(0, awaits.dueNanos() - nowNanos) : 0;
+        String reason = failures.reason();
+        return missing == null || reason == null
+                ? null
+                : new PullFailure(entry.version(), failures.attempts(), reason, Duration.ofNanos(wait));
     }
 
-    @Override
-    public String toString() {
-        return "pull of " + entry.version() + " in " + state;
+    /** The request that waits for this pull; null if there is none. */
+    @Nullable
+    Hold hold() {
+        if (state instanceof Running running) {
+            return running.item().hold();
+        }
+        return state instanceof Queued queued ? queued.hold() : null;
     }
 }

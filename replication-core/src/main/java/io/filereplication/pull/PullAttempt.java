@@ -1,7 +1,6 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
-import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
@@ -16,18 +15,18 @@ import io.filereplication.fetch.Races;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.Stripes;
-import io.filereplication.log.NodeLog;
+import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.time.Scheduler;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Deque;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
-import java.util.function.Predicate;
+import java.util.Set;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -45,45 +44,8 @@ import org.slf4j.LoggerFactory;
 final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
 
-    /** The result of an attempt. */
-    enum Verdict {
-        /** The partial file has all bytes, and they are verified. */
-        COMPLETE,
-        /** The version is already here. */
-        HERE,
-        /** The manifest no longer has this version. */
-        GONE,
-        /** The path has a file of unknown content, which must be hashed first. */
-        VERIFY,
-        /** The attempt failed, and counts against the limit of attempts. */
-        RETRY,
-        /** The attempt failed, but does not count against the limit of attempts. */
-        RETRY_SOON,
-        /** The disk has too little free space for this file. The file waits, and others continue. */
-        NO_ROOM,
-        /** Cancelled, because the version was superseded or deleted, or the puller is closing. */
-        STOPPED
-    }
-
-    /**
-     * The parts that all attempts use.
-     *
-     * @param isNeeded returns true if a change or view needs a version that is no longer registered
-     */
-    record Context(
-            ManifestView manifest,
-            LocalFiles files,
-            Fetcher fetcher,
-            @Nullable Routes routes,
-            Predicate<FileEntry> isNeeded,
-            Counters counters,
-            Scheduler scheduler,
-            ActiveThreads threads,
-            NodeLog log) {}
-
-    final Pull pull;
-
-    private final Context context;
+    private final PullParts parts;
+    private final Job.Item item;
     private final FileEntry entry;
     /** The peers to try, in order. */
     private List<NodeId> peers;
@@ -91,6 +53,11 @@ final class PullAttempt {
     private final @Nullable Relaying relaying;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
+
+    // The findings.
+    private final Set<NodeId> sentBadBytes;
+    private final Set<NodeId> withoutFile;
+    private boolean fromPeer;
 
     private int peerIndex;
     /** True if the last request found a relay that has not begun yet. */
@@ -111,41 +78,38 @@ final class PullAttempt {
      * @param candidates in order of preference. Peers that sent bad bytes of this version are moved to the end
      * @param isRelayed true if the file, or its batch, comes along the {@link Chain}
      */
-    PullAttempt(Context context, Pull pull, List<NodeId> candidates, boolean isRelayed) {
-        this.context = context;
-        this.pull = pull;
-        this.entry = pull.entry;
-        Routes routes = context.routes();
+    PullAttempt(PullParts parts, Job.Item item, List<NodeId> candidates, boolean isRelayed) {
+        this.parts = parts;
+        this.item = item;
+        this.entry = item.entry();
+        this.sentBadBytes = new HashSet<>(item.findings().sentBadBytes());
+        this.withoutFile = new HashSet<>(item.findings().withoutFile());
+        this.fromPeer = item.findings().fromPeer();
+        Routes routes = parts.peers().routes();
         this.relaying = routes != null && isRelayed
-                ? new Relaying(routes, context.scheduler(), context.threads(), entry, candidates)
+                ? new Relaying(routes, parts.scheduler(), parts.owner(), entry, candidates)
                 : null;
-        this.peers = badBytesLast(pull, relaying == null ? candidates : relaying.peers());
+        this.peers = badBytesLast(relaying == null ? candidates : relaying.peers());
     }
 
-    private static List<NodeId> badBytesLast(Pull pull, List<NodeId> candidates) {
-        return pull.sentBadBytes.isEmpty()
+    private List<NodeId> badBytesLast(List<NodeId> candidates) {
+        return sentBadBytes.isEmpty()
                 ? candidates
                 : candidates.stream()
-                        .sorted(Comparator.comparing(pull.sentBadBytes::contains))
+                        .sorted(Comparator.comparing(sentBadBytes::contains))
                         .toList();
     }
 
     // Step 1: this node's disk.
 
-    /** Ends the attempt if the version is not needed or may be here. Otherwise {@link #openPartial} is next. */
+    /** Ends the attempt if the file may be at its path. */
     void lookUp() {
-        FileEntry registered = context.manifest().get(entry.path());
-        boolean isRegistered = registered != null && registered.version().equals(entry.version());
-        if (!isRegistered && !context.isNeeded().test(entry)) {
-            end(Verdict.GONE, "the manifest no longer has this version");
-            return;
-        }
         try {
-            LocalFiles.Presence presence = context.files().lookUp(entry);
+            LocalFiles.Presence presence = parts.files().lookUp(entry);
             if (presence == LocalFiles.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
-            } else if (presence == LocalFiles.Presence.UNKNOWN && !pull.skipsPath) {
-                end(Verdict.VERIFY, "the content of the file at its path is unknown");
+            } else if (presence == LocalFiles.Presence.UNKNOWN && !item.findings().skipsPath()) {
+                end(Verdict.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
             }
         } catch (StorageException e) {
             diskFailed(e);
@@ -154,12 +118,15 @@ final class PullAttempt {
 
     /** Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
     void openPartial() throws InterruptedException {
+        if (hasEnded()) {
+            return;
+        }
         try {
-            PartialFile partial = context.files().receive(entry);
+            PartialFile partial = parts.files().receive(entry);
             file = new ResumableFile(partial);
             PrefixDigests known = partial.digests();
             if (known == null) {
-                if (pull.isCatchingUp() && pull.occasion != Pull.Occasion.VIEW) {
+                if (item.occasion().isCatchingUp() && item.occasion() != Pull.Occasion.VIEW) {
                     partial.bypassCache();
                 }
                 offerToLaterMembers(partial);
@@ -173,24 +140,24 @@ final class PullAttempt {
     }
 
     private void offerToLaterMembers(PartialFile partial) {
-        Routes routes = context.routes();
+        Routes routes = parts.peers().routes();
         if (routes != null && relaying != null) {
             arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
     }
 
     private void resume() throws StorageException, InterruptedException {
-        long begun = context.scheduler().nanoTime();
-        OptionalLong hashed = file().resume(() -> pull.cancelled);
+        long begun = parts.nanoTime();
+        OptionalLong hashed = file().resume(this::isStopped);
         if (hashed.isEmpty()) {
-            end(Verdict.STOPPED, "cancelled while its partial file was hashed");
+            end(Verdict.BUSY, "cancelled while its partial file was hashed");
             return;
         }
         if (hashed.getAsLong() > 0) {
-            context.counters().time(begun, (timings, took) -> timings.verified(hashed.getAsLong(), took));
+            parts.counters().time(begun, (timings, took) -> timings.verified(hashed.getAsLong(), took));
         }
         if (file().isComplete()) {
-            context.counters().resumed(entry.sizeBytes());
+            parts.counters().resumed(entry.sizeBytes());
             endComplete(file().digests());
         }
     }
@@ -200,14 +167,14 @@ final class PullAttempt {
         if (e.kind() == StorageException.Kind.NO_ROOM) {
             end(Verdict.NO_ROOM, String.valueOf(e.getMessage()));
         } else if (e.kind() == StorageException.Kind.BUSY) {
-            end(Verdict.RETRY_SOON, String.valueOf(e.getMessage()));
+            end(Verdict.BUSY, String.valueOf(e.getMessage()));
         } else {
-            context.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
-            end(Verdict.RETRY, "storage failure");
+            parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
+            end(Verdict.FAILED, "storage failure: " + e.getMessage());
         }
     }
 
-    // Step 2: the peers.
+    // Step 2: the peers. A peer that fails or dies is followed by the next one, which continues after the last verified chunk.
 
     /** The peer to try next; null if none is left. */
     @Nullable
@@ -221,8 +188,8 @@ final class PullAttempt {
      *
      * @param open the attempts for one large file or for several small ones
      */
-    static void fetchFromNextPeer(Context context, Deque<PullAttempt> open) throws InterruptedException {
-        NodeId peer = open.getFirst().peer();
+    static void fetchFromNextPeer(PullParts parts, List<PullAttempt> open) throws InterruptedException {
+        NodeId peer = open.get(0).peer();
         List<PullAttempt> batch = new ArrayList<>();
         for (PullAttempt attempt : open) {
             if (!Objects.equals(peer, attempt.peer())) {
@@ -230,22 +197,22 @@ final class PullAttempt {
             }
             if (peer == null) {
                 attempt.endWithoutPeers();
-            } else if (attempt.pull.cancelled) {
-                attempt.end(Verdict.STOPPED, "cancelled before the request");
+            } else if (attempt.isStopped()) {
+                attempt.end(Verdict.BUSY, "cancelled before the request");
             } else if (batch.size() < Fetcher.MAX_BATCH) {
                 batch.add(attempt);
             }
         }
         if (peer != null && !batch.isEmpty()) {
-            fetch(context, peer, batch);
+            fetch(parts, peer, batch);
         }
     }
 
-    private static void fetch(Context context, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
+    private static void fetch(PullParts parts, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
         long[] offsets = attempts.stream()
                 .mapToLong(attempt -> attempt.file().partial().length())
                 .toArray();
-        long begun = context.scheduler().nanoTime();
+        long begun = parts.nanoTime();
         List<FetchOutcome> outcomes;
         try (Relaying.Review review = review(peer, attempts)) {
             List<FetchItem> items = new ArrayList<>(attempts.size());
@@ -253,12 +220,12 @@ final class PullAttempt {
                 items.add(attempt.item(
                         peer, review == null || attempt.relaying == null ? null : attempt.relaying.join(review)));
             }
-            outcomes = context.fetcher().fetch(peer, items);
+            outcomes = parts.peers().fetcher().fetch(peer, items);
         } finally {
-            context.counters().transferEnded(attempts.get(0).pull);
+            parts.counters().transferEnded(attempts.get(0).entry);
         }
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
-        context.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
+        parts.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
         for (int i = 0; i < attempts.size(); i++) {
             attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
         }
@@ -283,7 +250,7 @@ final class PullAttempt {
     private FetchItem item(NodeId peer, Races.@Nullable Leg leg) {
         if (leg == null) {
             stripes = stripes(peer);
-            return file().item(bytes -> count(sender(peer), bytes), () -> pull.cancelled)
+            return file().item(bytes -> count(sender(peer), bytes), this::isStopped)
                     .with(stripes);
         }
         return file().item(
@@ -294,24 +261,24 @@ final class PullAttempt {
                             leg.received(bytes);
                             count(peer, bytes);
                         },
-                        () -> pull.cancelled || leg.hasBetterSource());
+                        () -> isStopped() || leg.hasBetterSource());
     }
 
     private void count(NodeId sender, long bytes) {
-        context.counters().bytesFrom(sender, bytes);
+        parts.counters().bytesFrom(sender, bytes);
         if (!PullQueue.isSmall(entry)) {
-            context.counters().transferring(pull, sender, file().partial().length());
+            parts.counters().transferring(entry, sender, file().partial().length());
         }
     }
 
     /** After a failure, one peer at a time sends the file, so that a second failure has one cause. */
     private @Nullable Stripes stripes(NodeId peer) {
-        Routes routes = context.routes();
+        Routes routes = parts.peers().routes();
         if (routes == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
             return null;
         }
         List<NodeId> others = new ArrayList<>(routes.leastBusy().well(peers, entry));
-        others.removeAll(pull.sentBadBytes);
+        others.removeAll(sentBadBytes);
         return Stripes.of(peer, others, entry.sizeBytes() - file().partial().length());
     }
 
@@ -323,27 +290,27 @@ final class PullAttempt {
     private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
         awaitsRelay = false;
         if (outcome.receivedBytes() > 0) {
-            pull.fromPeer = true;
-            context.counters().resumed(offset);
+            fromPeer = true;
+            parts.counters().resumed(offset);
         }
         if (outcome instanceof FetchOutcome.NotStored failure) {
             diskFailed(failure.reason());
             return;
         }
-        pull.withoutFile.remove(peer);
+        withoutFile.remove(peer);
         if (outcome instanceof FetchOutcome.Failed failure) {
             FetchException why = failure.reason();
             LOG.debug("{}: {} did not send it: {}", entry.version(), peer, why.getMessage());
-            if (relaying != null && !pull.cancelled && staysInChain(relaying, peer, failure)) {
+            if (relaying != null && !isStopped() && staysInChain(relaying, peer, failure)) {
                 return;
             }
             switch (why.kind()) {
-                case CANCELLED -> end(Verdict.STOPPED, "cancelled during the fetch");
+                case CANCELLED -> end(Verdict.BUSY, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> mismatch(sender(peer), String.valueOf(why.getMessage()));
                 default -> peerFailed(peer, why.kind());
             }
         } else if (file().isComplete()) {
-            context.counters().fileFrom(sender(peer));
+            parts.counters().fileFrom(sender(peer));
             endComplete(file().digests());
         } else {
             mismatch(sender(peer), "the checksum of the whole file is wrong");
@@ -354,8 +321,8 @@ final class PullAttempt {
     private boolean staysInChain(Relaying chain, NodeId peer, FetchOutcome.Failed failure) {
         FetchException.Kind kind = failure.reason().kind();
         if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
-            context.counters().add(PullNumber.REROUTED);
-            peers = badBytesLast(pull, chain.reroute());
+            parts.counters().add(PullNumber.REROUTED);
+            peers = badBytesLast(chain.reroute());
             peerIndex = 0;
             return true;
         }
@@ -365,10 +332,10 @@ final class PullAttempt {
     }
 
     private void peerFailed(NodeId peer, FetchException.Kind kind) {
-        context.counters().failureOf(peer, kind);
+        parts.counters().failureOf(peer, kind);
         boolean isRepeated = peerFailures.put(peer, kind) == kind;
         if (kind == FetchException.Kind.FILE_NOT_ON_PEER) {
-            pull.withoutFile.add(peer);
+            withoutFile.add(peer);
         }
         try {
             if (kind == FetchException.Kind.BAD_OFFSET && !isRepeated) {
@@ -384,17 +351,17 @@ final class PullAttempt {
     }
 
     private void mismatch(NodeId peer, String why) throws InterruptedException {
-        context.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
-        context.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
+        parts.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
+        parts.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
         if (stripes != null || (relaying != null && relaying.isRelay(peer))) {
             // The next peer compares its prefix digest with the earlier chunks before it continues them.
             closePartial();
         } else {
             discardPartial();
         }
-        pull.sentBadBytes.add(peer);
-        end(Verdict.RETRY, peer + " sent corrupt bytes");
-        context.fetcher().reportMismatch(peer, entry);
+        sentBadBytes.add(peer);
+        end(Verdict.FAILED, peer + " sent corrupt bytes");
+        parts.peers().fetcher().reportMismatch(peer, entry);
     }
 
     // Step 3: the verdict.
@@ -404,23 +371,23 @@ final class PullAttempt {
                 .map(failure -> failure.getKey() + ": " + failure.getValue().documentedName())
                 .collect(Collectors.joining(", "));
         if (peerFailures.containsValue(FetchException.Kind.BUSY)) {
-            end(Verdict.RETRY_SOON, "peers were busy or behind (" + summary + ")");
+            end(Verdict.BUSY, "peers were busy or behind (" + summary + ")");
         } else if (!peers.isEmpty()) {
-            end(Verdict.RETRY, "no peer sent the file (" + summary + ")");
+            end(Verdict.FAILED, "no peer sent the file (" + summary + ")");
         } else {
-            context.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
+            parts.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
             end(
-                    Verdict.RETRY_SOON,
+                    Verdict.NO_PEER,
                     "there is no peer to ask: no other member is known, or authentication with all of them failed");
         }
     }
 
     private void endComplete(PrefixDigests all) {
         digests = all;
-        end(Verdict.COMPLETE, "whole");
+        end(Verdict.KEPT, "complete");
     }
 
-    void end(Verdict how, String why) {
+    private void end(Verdict how, String why) {
         verdict = how;
         reason = why;
     }
@@ -429,21 +396,47 @@ final class PullAttempt {
         return verdict != null;
     }
 
-    Verdict verdict() {
-        return Objects.requireNonNull(verdict, "not ended");
+    /** Returns true if the partial file has all bytes, and they are verified. The worker must now keep it, and call {@link #onKept}. */
+    boolean isComplete() {
+        return verdict == Verdict.KEPT;
     }
 
-    String reason() {
-        return reason;
+    /** Returns true if the pull has ended, or the puller closes. */
+    boolean isStopped() {
+        return item.isCancelled().get() || parts.owner().isClosed();
     }
 
-    /** The file, if the verdict is {@link Verdict#COMPLETE}. */
-    LocalFiles.Whole complete() {
+    LocalFiles.Whole whole() {
         return new LocalFiles.Whole(file().partial(), Objects.requireNonNull(digests, "not verified"));
     }
 
-    /** Closes the partial file. Its bytes stay for the next attempt. */
-    void closePartial() {
+    void onKept(@Nullable StorageException failure) {
+        closePartial();
+        if (failure != null) {
+            diskFailed(failure);
+        }
+    }
+
+    /** The result of an attempt that has ended. {@code members} is called only if a peer lacks the file. */
+    Job.Result result(Supplier<Set<NodeId>> members) {
+        Set<NodeId> all = withoutFile.isEmpty() || item.hold() != null ? Set.of() : members.get();
+        NodeId self = parts.config().selfNodeId();
+        boolean isUnavailable = !all.isEmpty() && all.stream().allMatch(member -> withoutFile.contains(member) || member.equals(self));
+        Job.Findings findings = new Job.Findings(
+                Set.copyOf(sentBadBytes), Set.copyOf(withoutFile), isUnavailable, fromPeer, item.findings().skipsPath());
+        return new Job.Result(item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null);
+    }
+
+    /** Closes the partial file. Its bytes stay for the next attempt, unless the pull has ended. Idempotent. */
+    void close() {
+        if (item.isCancelled().get()) {
+            discardPartial();
+        } else {
+            closePartial();
+        }
+    }
+
+    private void closePartial() {
         if (file != null) {
             file.partial().close();
             file = null;
@@ -451,13 +444,13 @@ final class PullAttempt {
     }
 
     /** Deletes the partial file. If that fails, the next scan tries again. */
-    void discardPartial() {
+    private void discardPartial() {
         try {
             if (file != null) {
                 file.partial().discard();
             }
-        } catch (StorageException e) {
-            context.log()
+        } catch (StorageException | RuntimeException e) {
+            parts.log()
                     .failure(
                             LOG, "cannot delete the partial file of {}; the next scan tries again", entry.version(), e);
         } finally {

@@ -10,18 +10,16 @@ import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
-import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.store.PublishedFile;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
-import java.time.InstantSource;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,9 +27,10 @@ import org.slf4j.LoggerFactory;
 /**
  * Replicates every registered file to this node and removes deleted files. There is one puller for each group on a node.
  *
+ * <p>This class is the entry point for other threads. It passes their calls to the {@link Owner} as events, and {@link Pulls} acts on them.
+ *
  * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
- * apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the host's {@link Scheduler}. No lock is held
- * across I/O or a callback.
+ * apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the host's {@link Scheduler}.
  *
  * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the memory. Files that
  * do not fit are counted as deferred, and a later scan finds them.
@@ -40,132 +39,77 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
 
     private static final Duration DRAIN_POLL = Duration.ofMillis(5);
-    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
     private enum Life {
         NEW,
         STARTED,
+        /** This process's writer session is open. */
+        OPEN,
         CLOSED
     }
 
     private final ManifestView manifest;
     private final LocalFiles files;
-    private final Scheduler scheduler;
     private final NodeLog log;
-    private final ActiveThreads threads;
-
-    // Each part uses only parts above it. It reaches those below it through Wakeups.
-    private final Selection selection;
-    private final Counters counters;
-    private final Announcements announcements;
-    private final LocalWaiters waiters;
-    private final Readiness readiness;
     private final PendingChanges changes;
-    private final Pins pins = new Pins();
-    /** Tests inspect the queue. */
-    final PullQueue queue;
+    private final Announcements announcements;
+    private final CompletableFuture<Void> opened;
+    private final AtomicReference<Life> life = new AtomicReference<>(Life.NEW);
 
+    // Tests inspect the fields that are not private.
+    final PullParts parts;
+    final Owner owner;
+
+    // Each of these uses only those above it.
+    private final Readiness readiness;
+    private final ScanSchedule scans;
     private final Removals removals;
-    private final Reconciler reconciler;
-    private final PublishQueue publishQueue;
-    private final PullWorker worker;
+    final Pulls pulls;
+    private final HoldRequests holds;
     private final CatchUpScan scan;
     private final Scrub scrub;
-    private final EarlyFetch earlyFetch;
-
-    private final CompletableFuture<Void> opened;
-    private Life life = Life.NEW;
 
     /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
     public Puller(PullerConfig config, ManifestView manifest, LocalFiles files, PullerPeers peers, PullerHost host) {
         this.manifest = manifest;
         this.files = files;
-        scheduler = host.scheduler();
+        Scheduler scheduler = host.scheduler();
         opened = host.opened();
         log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
-        threads = new ActiveThreads(log + ": puller", scheduler);
-        InstantSource wallClock = host.wallClock();
-        Jitter jitter = new Jitter(host.random());
-        Wakeups wakeups = new LaterParts();
-
-        selection = new Selection(config, log);
-        counters = new Counters(config, scheduler, log);
+        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isPublishable(entry));
         announcements = new Announcements(host.events(), host.eventThread(), log);
         files.watchSwitches(announcements::switched);
-        waiters = new LocalWaiters(scheduler::executeSoon);
-        readiness = new Readiness(config, manifest, scheduler, threads, announcements);
-        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isPublishable(entry));
-        PublishLine publishable = new PublishLine(config.queueSize());
-        queue = new PullQueue(config, scheduler, jitter, counters, readiness, changes, pins, publishable, wakeups);
-        removals = new Removals(files, scheduler, threads, counters, wakeups, this::removed);
-        reconciler = new Reconciler(manifest, files, counters, selection, changes, queue, removals, waiters, wakeups);
-        publishQueue = new PublishQueue(
-                files,
-                scheduler,
-                log,
-                threads,
-                counters,
-                selection,
-                readiness,
-                changes,
-                publishable,
-                queue,
-                removals,
-                reconciler,
-                wakeups);
-        PullAttempt.Context attemptContext = new PullAttempt.Context(
-                manifest, files, peers.fetcher(), peers.routes(), queue::isNeeded, counters, scheduler, threads, log);
-        worker = new PullWorker(
+        owner = new Owner(scheduler, log, this::startWork);
+        parts = new PullParts(
                 config,
+                manifest,
                 files,
                 peers,
                 scheduler,
+                host.wallClock(),
                 log,
-                threads,
-                counters,
-                queue,
-                reconciler,
-                publishQueue,
-                attemptContext,
-                wakeups);
-        ScanPass pass =
-                new ScanPass(manifest, files, scheduler, selection, changes, queue, removals, reconciler, publishQueue);
-        scan = new CatchUpScan(config, scheduler, wallClock, log, threads, jitter, counters, readiness, pass);
-        scrub = new Scrub(
-                config, manifest, files, scheduler, wallClock, log, threads, jitter, counters, selection, queue,
-                removals);
-        earlyFetch = new EarlyFetch(config, files, scheduler, log, threads, selection, queue, attemptContext);
+                owner,
+                new Jitter(host.random()),
+                new Counters(config, scheduler, log),
+                new Selection(config, log),
+                changes,
+                new Pins(),
+                new LocalWaiters(scheduler::executeSoon));
+        readiness = new Readiness(parts, announcements);
+        scans = new ScanSchedule(parts);
+        removals = new Removals(parts, scans);
+        pulls = new Pulls(parts, readiness, removals, scans);
+        holds = new HoldRequests(parts, pulls);
+        scan = new CatchUpScan(parts, scans, readiness, pulls, removals);
+        scrub = new Scrub(parts, pulls, removals);
     }
 
-    private void removed(PublishedFile file) {
-        reconciler.removed(file);
-    }
-
-    private final class LaterParts implements Wakeups {
-        @Override
-        public void wakeWorkers() {
-            worker.wake();
-        }
-
-        @Override
-        public void wakePublisher() {
-            publishQueue.wake();
-        }
-
-        @Override
-        public void resumeScan() {
-            scan.queueHasCapacity();
-        }
-
-        @Override
-        public void scanSoon() {
-            scan.requestSoon();
-        }
-
-        @Override
-        public void scanLater() {
-            scan.requestLater();
-        }
+    /** The owner runs this after each event. Each part starts the worker that its state calls for. */
+    private void startWork() {
+        readiness.startWork();
+        removals.startWork(pulls::onRemoved);
+        pulls.startWork();
+        scan.startWork();
     }
 
     /**
@@ -175,17 +119,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @throws IllegalStateException after {@link #close()}
      */
     public void start() {
-        synchronized (this) {
-            if (life == Life.CLOSED) {
-                throw new IllegalStateException(this + " is closed and cannot be started again: create a new one");
-            }
-            if (life == Life.STARTED) {
-                return;
-            }
-            life = Life.STARTED;
+        Life was = life.compareAndExchange(Life.NEW, Life.STARTED);
+        if (was == Life.CLOSED) {
+            throw new IllegalStateException(this + " is closed and cannot be started again: create a new one");
         }
-        scrub.start();
-        CompletableFuture<Void> unused = opened.thenRun(this::sessionOpened);
+        if (was == Life.NEW) {
+            scrub.start();
+            CompletableFuture<Void> unused = opened.thenRun(this::sessionOpened);
+        }
     }
 
     /**
@@ -194,30 +135,22 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     @Override
     public void close() {
-        synchronized (this) {
-            if (life == Life.CLOSED) {
-                return;
-            }
-            life = Life.CLOSED;
+        if (life.getAndSet(Life.CLOSED) != Life.CLOSED) {
+            announcements.close();
+            owner.close(readiness::close);
+            parts.waiters().close();
         }
-        readiness.close();
-        announcements.close();
-        scan.close();
-        worker.close();
-        scrub.close();
-        removals.close();
-        queue.close();
-        threads.close(CLOSE_TIMEOUT);
-        waiters.close();
     }
 
     /** May run on the apply thread: never blocks, no I/O. */
     private void sessionOpened() {
-        if (isStarted()) {
-            // Must precede the first scan, so that each change is either reported to the listener or found by the scan.
-            changes.compare();
-            reconciler.open();
-            scan.opened();
+        // Must precede the first scan, so that each change is either noted by the listener or found by the scan.
+        changes.compare();
+        if (life.compareAndSet(Life.STARTED, Life.OPEN)) {
+            owner.post(() -> {
+                pulls.onSessionOpened();
+                scan.onSessionOpened();
+            });
         }
     }
 
@@ -226,32 +159,30 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Override
     public void attributesChanged(FileEntry entry) {
         files.attributesChanged(entry);
-        earlyFetch.registered(entry);
-        // The filter may decide otherwise now. A published file stays in either case.
-        if (!files.isPublished(entry)) {
-            enqueue(entry);
-        }
+        readiness.postChange(() -> {
+            holds.onRegistered(entry);
+            // The filter may decide otherwise now. A published file stays in either case.
+            if (!files.isPublished(entry)) {
+                pulls.onRegistered(entry);
+            }
+        });
     }
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        // The store must know the deleted entries before a removal begins.
+        // The store must know the deleted entries and the change before anything is removed or published.
         files.deregistered(deletes, puts);
-        boolean isOneStep = reconciler.isOpen() && follow(puts, deletes);
-        for (FileEntry removed : deletes) {
-            queue.deleted(removed.path(), at);
-            if (reconciler.isOpen() && !isOneStep) {
-                removals.add(removed.path());
+        boolean removesNow = isPulling() && !follow(puts, deletes);
+        readiness.postChange(() -> {
+            for (FileEntry deleted : deletes) {
+                pulls.endOutdated(deleted.path());
+                if (removesNow) {
+                    removals.add(deleted.path());
+                }
             }
-        }
-        puts.forEach(earlyFetch::registered);
-        puts.forEach(this::enqueue);
-        if (!deletes.isEmpty()) {
-            scan.queueHasCapacity();
-        }
-        if (isOneStep) {
-            publishQueue.wake();
-        }
+            puts.forEach(holds::onRegistered);
+            puts.forEach(pulls::onRegistered);
+        });
     }
 
     /** Returns true if these paths change in one step. A single path needs no such step, unless an unfinished change has it too. */
@@ -290,32 +221,25 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * files that are registered then.
      */
     public void enqueue(FileEntry entry) {
-        reconciler.enqueue(entry);
+        owner.post(() -> pulls.onRegistered(entry));
     }
 
     /** Starts a new scan, which finds missing files and files to remove. */
     @Override
     public void replaced() {
         changes.compare();
-        readiness.replaced();
-        if (isStarted()) {
-            scan.requestRestart();
-        }
+        readiness.postSnapshot(scans::restart);
     }
 
     /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
     public void followsLog(boolean now) {
-        readiness.followsLog(now);
-    }
-
-    private synchronized boolean isStarted() {
-        return life == Life.STARTED;
+        owner.post(() -> readiness.followsLog(now));
     }
 
     /** Returns true if this node should have the file: the filter wants it, or this node wrote it. */
     @Override
     public boolean wants(FileEntry entry) {
-        return selection.wants(entry);
+        return parts.selection().wants(entry);
     }
 
     @Override
@@ -325,7 +249,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public List<FileEntry> awaited(FilePath path) {
-        return Stream.concat(changes.awaited(path).stream(), pins.at(path).stream())
+        return Stream.concat(changes.awaited(path).stream(), parts.pins().at(path).stream())
                 .toList();
     }
 
@@ -336,15 +260,15 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * retried at once, because the caller may have freed disk space. Never blocks.
      */
     public void runCatchUp() {
-        if (isStarted()) {
-            queue.retryAllNow();
-            scan.request();
-        }
+        owner.post(() -> {
+            pulls.retryAll();
+            scans.now();
+        });
     }
 
     /** Retries the pulls that wait for peers, because the members or their addresses have changed. Never blocks. */
     public void topologyChanged() {
-        worker.membersChanged();
+        owner.post(pulls::onMembersChanged);
     }
 
     /**
@@ -353,7 +277,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * attempt. Never blocks.
      */
     public void pause() {
-        if (queue.setPaused(true)) {
+        if (owner.call(() -> pulls.setPaused(true))) {
             log.info(LOG, "pulling is paused until resume() or a restart");
         }
     }
@@ -364,21 +288,20 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @return true if no pull is running any more
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        long begun = scheduler.nanoTime();
+        long begun = parts.nanoTime();
         pause();
-        while (!queue.isAtRest()) {
-            if (scheduler.nanoTime() - begun >= timeout.toNanos()) {
+        while (!owner.read(pulls::isAtRest)) {
+            if (parts.nanoTime() - begun >= timeout.toNanos()) {
                 return false;
             }
-            scheduler.sleep(DRAIN_POLL);
+            parts.scheduler().sleep(DRAIN_POLL);
         }
         return true;
     }
 
     /** Ends {@link #pause()} and {@link #drain}. Never blocks. */
     public void resume() {
-        if (queue.setPaused(false)) {
-            worker.wake();
+        if (owner.call(() -> pulls.setPaused(false))) {
             log.info(LOG, "pulling has resumed");
         }
     }
@@ -394,12 +317,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (!wants(entry)) {
             return false;
         }
-        if (queue.offer(entry, Occasion.DOUBT) == PullQueue.Offer.FULL) {
-            counters.add(PullNumber.DEFERRED);
-            scan.requestSoonWithDisk();
-        } else {
-            worker.wakeToVerify();
-        }
+        owner.post(() -> pulls.offer(entry, Pull.Occasion.DOUBT));
         return true;
     }
 
@@ -409,27 +327,29 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * callbacks must not block. An application uses {@code FileReplication.awaitLocal}, or {@code thenApplyAsync} with its own executor.
      */
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Lsn atLeast) {
-        CompletableFuture<FileEntry> future = waiters.await(path, atLeast);
+        CompletableFuture<FileEntry> future = parts.waiters().await(path, atLeast);
         FileEntry entry = manifest.get(path);
         if (entry != null && files.isPublished(entry)) {
-            waiters.arrived(entry);
+            parts.waiters().arrived(entry);
         }
         return future;
     }
 
     /** Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is damaged. */
     public CompletableFuture<FileEntry> awaitVerified(FileEntry entry) {
-        CompletableFuture<FileEntry> future = waiters.await(entry.path(), entry.contentLsn());
+        CompletableFuture<FileEntry> future = parts.waiters().await(entry.path(), entry.contentLsn());
         var unused = verifySoon(entry);
         return future;
     }
 
     /** Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is unwanted. Never blocks. */
     public void hurry(FileEntry entry) {
-        // A switch publishes a kept file, so this order cannot miss the bytes.
-        if (reconciler.isOpen() && !files.isPublishable(entry) && !files.isPublished(entry) && wants(entry)) {
-            queue.hurry(entry);
-        }
+        owner.post(() -> {
+            // A switch publishes a kept file, so this order cannot miss the bytes.
+            if (isPulling() && !files.isPublishable(entry) && !files.isPublished(entry)) {
+                pulls.hurry(entry);
+            }
+        });
     }
 
     /**
@@ -440,21 +360,19 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @return a response for each file, in order
      */
     public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
-        // The current round is unknown until this process's writer session is open.
-        boolean mayHold = reconciler.isOpen() && manifest.isSettled() && !queue.isStopped();
-        return mayHold ? earlyFetch.hold(requester, files) : Collections.nCopies(files.size(), HoldAnswer.BUSY);
+        return holds.respond(requester, files);
     }
 
     /** Fetches and keeps these versions until the result is closed. {@code entries} are in path order. Never blocks. */
     public PinnedFiles pin(List<FileEntry> entries) {
-        return new PinnedFiles(entries, pins, queue, manifest, files);
+        return new PinnedFiles(entries, parts, pulls);
     }
 
     // State and statistics.
 
     /** Returns true once this process's writer session is open. Until then the manifest may be older than the files, and nothing is pulled. */
     public boolean isPulling() {
-        return reconciler.isOpen();
+        return life.get() == Life.OPEN;
     }
 
     /**
@@ -487,34 +405,35 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** The current statistics. */
     public PullerStats stats() {
-        return counters.stats(numbers -> {
-            queue.addTo(numbers);
+        return owner.read(() -> parts.counters().stats(numbers -> {
+            pulls.all().forEach(pull -> parts.counters().addGauges(pull, numbers));
+            numbers.put(PullNumber.PAUSED, pulls.isPaused() ? 1L : 0L);
+            readiness.addTo(numbers);
             scan.addTo(numbers);
-        });
+        }));
     }
 
     /** Up to {@code limit} versions that no member has, according to a response from every member. */
     public List<FileVersion> unavailable(int limit) {
-        return queue.all().stream()
-                .filter(pull -> pull.unavailable)
+        return owner.read(() -> pulls.all()
+                .filter(pull -> pull.findings.isUnavailable())
                 .limit(limit)
                 .map(pull -> pull.entry.version())
-                .toList();
+                .toList());
     }
 
     /** Up to {@code limit} large files that this node is receiving, by path. */
     public List<Transfer> transfers(int limit) {
-        return counters.transfers(limit);
+        return parts.counters().transfers(limit);
     }
 
     /** Up to {@code limit} missing files whose last attempt failed, oldest first. */
     public List<PullFailure> failures(int limit) {
-        long now = scheduler.nanoTime();
-        return queue.all().stream()
-                .filter(pull -> pull.missing && pull.lastReason != null)
+        return owner.read(() -> pulls.all()
+                .map(pull -> pull.failure(parts.nanoTime()))
+                .filter(Objects::nonNull)
                 .limit(limit)
-                .map(pull -> pull.failure(now))
-                .toList();
+                .toList());
     }
 
     /** The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. */

@@ -38,8 +38,8 @@ public record PullerConfig(
         Duration maxBackoff,
         Duration maxFailedBackoff,
         double catchUpHighWater) {
-    /** Threads for background work: the scan, verification, removals, scrub, member changes, announcements, and fsyncs of files that grow. */
-    public static final int BACKGROUND_THREADS = 7;
+    /** Threads for background work: the owner, publishing, the scan, verification, removals, scrub, member changes, announcements, and fsyncs of files that grow. */
+    public static final int BACKGROUND_THREADS = 9;
 
     /** Creates the settings with the fixed queue sizes and pauses. */
     public PullerConfig(
@@ -73,6 +73,6 @@ public record PullerConfig(
 
     /** The number of workers that the scheduler should have. */
     public int threads() {
-        return 2 * workers + 1 + EarlyFetch.BATCH_WORKERS + BACKGROUND_THREADS;
+        return 2 * workers + 1 + PullQueue.SMALL_HOLD_WORKERS + BACKGROUND_THREADS;
     }
 }

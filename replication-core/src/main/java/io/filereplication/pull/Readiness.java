@@ -2,13 +2,18 @@ package io.filereplication.pull;
 
 import io.filereplication.Lsn;
 import io.filereplication.ManifestView;
-import io.filereplication.time.Scheduler;
 import java.util.HashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Tracks whether this node has all the files that it should have. The queue and the scan report missing files here.
+ * Tracks whether this node has all the files that it should have. {@link Pulls} and the scan report missing files here.
  *
  * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the files that scans found
  * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
@@ -17,42 +22,19 @@ import java.util.TreeSet;
  * <p>Readiness does not wait for {@link #caughtUpIndex}. That index passes a missing file when a newer version replaces it, although the
  * path is still empty. It also stops at a file that no member has, which an operator can exclude from readiness.
  *
- * <p>Thread-safe. Changes take the lock of this object for a moment. Reads of the readiness take no lock.
+ * <p>The {@link Owner} publishes a {@link Summary} after each event. A summary knows nothing of the manifest's events that still wait for the owner,
+ * so readers also look at those. They read in the order manifest, waiting events, summary, which is the opposite of the order of the writes.
  */
 final class Readiness {
     private static final long NONE = Long.MAX_VALUE;
 
-    private final PullerConfig config;
-    private final ManifestView manifest;
-    private final Scheduler scheduler;
-    private final SerialTask announcing;
-
-    /** The versions of the pulls whose files are missing. */
-    private final TreeSet<Lsn> missing = new TreeSet<>();
-    /** The pulls that must end before this node has caught up. */
-    private final Set<Pull> awaited = new HashSet<>();
-
-    private final Set<Pull> blocked = new HashSet<>();
-
-    private Deferred beforeScan = Deferred.NOTHING;
-    private Deferred sinceScan = Deferred.NOTHING;
-    /** The applied index when the last scan began. */
-    private long scanIndex = -1;
-    /** True if the last scan began after the last installed snapshot. */
-    private boolean scanCounts;
-
-    private boolean scanDone;
-    private boolean followsLog = true;
-    private boolean closed;
-
-    private volatile boolean completed;
-    private volatile boolean caughtUp;
-    private volatile boolean ready;
-    private volatile long firstMissing = NONE;
-    /** The limit of {@link #caughtUpIndex} while this node has not caught up. */
-    private volatile long frozen = -1;
-    /** A log index. Readers may see a part of a change until all files up to this index are here. */
-    private volatile long mixedUpTo = -1;
+    /**
+     * The state that other threads read.
+     *
+     * @param frozen the limit of {@link #caughtUpIndex} while this node has not caught up
+     * @param mixedUpTo a log index. Readers may see a part of a change until all files up to this index are here
+     */
+    private record Summary(boolean completed, boolean caughtUp, boolean ready, long firstMissing, long frozen, long mixedUpTo) {}
 
     /**
      * The versions that were deferred in some period.
@@ -75,59 +57,120 @@ final class Readiness {
         }
     }
 
-    Readiness(
-            PullerConfig config,
-            ManifestView manifest,
-            Scheduler scheduler,
-            ActiveThreads threads,
-            Announcements announcements) {
-        this.config = config;
-        this.manifest = manifest;
-        this.scheduler = scheduler;
-        this.announcing = new SerialTask(scheduler, threads, () -> announcements.readiness(ready));
+    private final PullParts parts;
+    private final ManifestView manifest;
+    private final Announcements announcements;
+    private final Owner.Slot announcing;
+
+    private volatile Summary summary = new Summary(false, false, false, NONE, -1, -1);
+    /** For each change that waits for the owner, the applied index before that change. */
+    private final Queue<Long> waitingChanges = new ConcurrentLinkedQueue<>();
+    /** The number of installed snapshots that wait for the owner. */
+    private final AtomicInteger waitingSnapshots = new AtomicInteger();
+
+    // Only the owner uses the rest.
+
+    /** The versions of the pulls whose files are missing. */
+    private final TreeSet<Lsn> missing = new TreeSet<>();
+    /** The pulls that must end before this node has caught up. */
+    private final Set<Pull> awaited = new HashSet<>();
+
+    private final Set<Pull> blocked = new HashSet<>();
+
+    private enum Scan {
+        /** No scan has begun since the start or the last installed snapshot. */
+        OUTDATED,
+        RUNNING,
+        FINISHED
     }
 
+    private Scan scan = Scan.OUTDATED;
+    /** The applied index when the last scan began. */
+    private long scanIndex = -1;
+
+    private Deferred beforeScan = Deferred.NOTHING;
+    private Deferred sinceScan = Deferred.NOTHING;
+    private boolean completed;
+    private boolean caughtUp;
+    private boolean followsLog = true;
+    private long frozen = -1;
+    private long mixedUpTo = -1;
+    private boolean announcedReady;
+
+    Readiness(PullParts parts, Announcements announcements) {
+        this.parts = parts;
+        this.manifest = parts.manifest();
+        this.announcements = announcements;
+        this.announcing = parts.owner().newSlot();
+    }
+
+    // Any thread.
+
     boolean isReady() {
-        return ready;
+        return waitingSnapshots.get() == 0 && summary.ready();
     }
 
     boolean showsWholeChanges() {
-        return caughtUp && caughtUpIndex() >= mixedUpTo;
+        long index = caughtUpIndex();
+        boolean isCurrent = waitingSnapshots.get() == 0;
+        Summary now = summary;
+        return isCurrent && now.caughtUp() && index >= now.mixedUpTo();
     }
 
     boolean isCompleted() {
-        return completed;
+        return summary.completed();
     }
 
-    /**
-     * The log index up to which every file of the manifest is here. The method reads the manifest's index first. That index advances only
-     * after the listeners were notified of the applied changes, so all missing files up to it are already known here.
-     */
+    /** The log index up to which every file of the manifest is here. The manifest's index advances only after its listeners were called. */
     long caughtUpIndex() {
         long applied = manifest.appliedIndex();
-        boolean current = caughtUp && manifest.isSettled();
-        return Math.min(current ? applied : frozen, firstMissing - 1);
+        boolean isCurrent = manifest.isSettled() && waitingSnapshots.get() == 0;
+        long seen = Math.min(applied, Objects.requireNonNullElse(waitingChanges.peek(), NONE));
+        Summary now = summary;
+        return Math.min(isCurrent && now.caughtUp() ? seen : now.frozen(), now.firstMissing() - 1);
     }
 
-    /** The age of the oldest deferred version; 0 if there is none. */
-    synchronized long oldestDeferredNanos(long now) {
-        Deferred all = beforeScan.plus(sinceScan);
-        return all.count() == 0 ? 0 : now - all.atNanos();
+    /** Posts the event of a change. {@link #caughtUpIndex} stays below that change until the event has run. On the apply thread. */
+    void postChange(Runnable event) {
+        if (!parts.owner().isClosed()) {
+            waitingChanges.add(manifest.appliedIndex());
+            post(event, waitingChanges::remove);
+        }
     }
 
-    /** The number of versions that were deferred since the last scan began. */
-    synchronized long deferredCount() {
-        return sinceScan.count();
+    /** Posts the event of an installed snapshot. From now on, this node has not caught up, and its index is the one that the last scan made certain. */
+    void postSnapshot(Runnable event) {
+        waitingSnapshots.incrementAndGet();
+        post(
+                () -> {
+                    freezeAt(scanIndex);
+                    event.run();
+                },
+                waitingSnapshots::decrementAndGet);
     }
 
-    // Reports.
+    private void post(Runnable event, Runnable afterSummary) {
+        parts.owner().post(() -> {
+            try {
+                event.run();
+            } finally {
+                publish();
+                afterSummary.run();
+            }
+        });
+    }
 
-    /** Updates the readiness from the flags of a pull. The queue calls this under its lock, for the last time when the pull ends. */
-    synchronized void update(Pull pull) {
-        include(missing, pull.entry.contentLsn(), pull.missing);
-        include(awaited, pull, pull.foundByScan && (!pull.unavailable || config.unavailableBlocksReadiness()));
-        include(blocked, pull, pull.blocked);
-        evaluate();
+    // The owner.
+
+    /** Takes the facts of a pull after each change, for the last time when the pull has ended. */
+    void update(Pull pull) {
+        boolean isAlive = pull.state != Pull.Stage.ENDED;
+        boolean counts = !pull.findings.isUnavailable() || parts.config().unavailableBlocksReadiness();
+        if (pull.missing != null) {
+            include(missing, pull.entry.contentLsn(), isAlive);
+            include(awaited, pull, isAlive && pull.isFoundByScan() && counts);
+            include(blocked, pull, isAlive && pull.failures.isBlocked());
+        }
     }
 
     private static <T> void include(Set<T> set, T element, boolean is) {
@@ -139,34 +182,30 @@ final class Readiness {
     }
 
     /** Records that {@code version} is missing and its pull did not fit into the queue. */
-    synchronized void deferred(Lsn version, boolean foundByScan) {
-        sinceScan = sinceScan.plus(new Deferred(1, version.index(), scheduler.nanoTime(), foundByScan));
-        evaluate();
+    void deferred(Lsn version, boolean foundByScan) {
+        sinceScan = sinceScan.plus(new Deferred(1, version.index(), parts.nanoTime(), foundByScan));
     }
 
-    synchronized void scanBegan() {
-        scanCounts = true;
-        scanDone = false;
+    void scanBegan() {
+        scan = Scan.RUNNING;
         beforeScan = beforeScan.plus(sinceScan);
         sinceScan = Deferred.NOTHING;
-        scanIndex = manifest.appliedIndex();
+        scanIndex = seenIndex();
     }
 
     /** Returns true if nothing was deferred during the scan. */
-    synchronized boolean scanFinished() {
+    boolean scanFinished() {
         completed = true;
-        if (scanCounts) {
-            scanDone = true;
+        if (scan == Scan.RUNNING) {
+            scan = Scan.FINISHED;
             beforeScan = Deferred.NOTHING;
-            evaluate();
         }
         return sinceScan.count() == 0;
     }
 
     /** Sets whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
-    synchronized void followsLog(boolean now) {
+    void followsLog(boolean now) {
         followsLog = now;
-        evaluate();
     }
 
     /** Records that the files of a change will be published one by one. */
@@ -174,40 +213,55 @@ final class Readiness {
         mixedUpTo = manifest.appliedIndex();
     }
 
-    /**
-     * Called when a snapshot has replaced the manifest. {@link #caughtUpIndex} stays at the index that was certain when the last scan
-     * began.
-     */
-    synchronized void replaced() {
-        scanCounts = false;
-        scanDone = false;
-        freezeAt(scanIndex);
+    /** The puller closes, and no longer detects missing files. {@link #caughtUpIndex} stops growing. */
+    void close() {
+        freezeAt(seenIndex());
+        publish();
     }
 
-    /** Called when the puller closes, after which missing files are no longer detected. {@link #caughtUpIndex} stops growing. */
-    synchronized void close() {
-        closed = true;
-        freezeAt(manifest.appliedIndex());
+    /** The index up to which the owner knows the changes of the log. */
+    private long seenIndex() {
+        long applied = manifest.appliedIndex();
+        if (!manifest.isSettled() || waitingSnapshots.get() > 0) {
+            return scanIndex;
+        }
+        return Math.min(applied, Objects.requireNonNullElse(waitingChanges.peek(), NONE));
     }
 
     private void freezeAt(long index) {
+        scan = Scan.OUTDATED;
         if (caughtUp) {
-            frozen = Math.max(frozen, Math.min(index, firstMissing - 1));
+            frozen = Math.max(frozen, Math.min(index, firstMissing() - 1));
             caughtUp = false;
-            evaluate();
         }
     }
 
-    private void evaluate() {
+    private long firstMissing() {
         long firstDeferred = Math.min(beforeScan.index(), sinceScan.index());
-        firstMissing = Math.min(missing.isEmpty() ? NONE : missing.first().index(), firstDeferred);
-        if (!closed && scanDone && awaited.isEmpty() && !sinceScan.foundByScan()) {
-            caughtUp = true;
+        return Math.min(missing.isEmpty() ? NONE : missing.first().index(), firstDeferred);
+    }
+
+    private void publish() {
+        caughtUp |= scan == Scan.FINISHED && awaited.isEmpty() && !sinceScan.foundByScan();
+        boolean ready = caughtUp && followsLog && blocked.isEmpty();
+        summary = new Summary(completed, caughtUp, ready, firstMissing(), frozen, mixedUpTo);
+    }
+
+    /** Publishes the summary, and has a worker tell the application of a change. Runs after each event. */
+    void startWork() {
+        publish();
+        boolean ready = summary.ready();
+        if (ready != announcedReady && !announcing.isBusy()) {
+            announcedReady = ready;
+            announcing.start(() -> announcements.readiness(ready));
         }
-        boolean was = ready;
-        ready = caughtUp && followsLog && blocked.isEmpty();
-        if (ready != was && !closed) {
-            announcing.request();
-        }
+    }
+
+    /** Adds the gauges of the deferred versions to {@code numbers}. */
+    void addTo(Map<PullNumber, Long> numbers) {
+        Deferred all = beforeScan.plus(sinceScan);
+        long age = all.count() == 0 ? 0 : TimeUnit.NANOSECONDS.toMillis(parts.nanoTime() - all.atNanos());
+        numbers.merge(PullNumber.OLDEST_MISSING_AGE_MS, age, Math::max);
+        numbers.put(PullNumber.CATCH_UP_DEFERRED, sinceScan.count());
     }
 }

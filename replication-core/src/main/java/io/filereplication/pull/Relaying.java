@@ -27,7 +27,7 @@ final class Relaying {
     private final Races races;
     private final PeerProbe probes;
     private final Scheduler scheduler;
-    private final ActiveThreads threads;
+    private final Owner owner;
     private final FileEntry entry;
     private final List<NodeId> candidates;
 
@@ -38,12 +38,12 @@ final class Relaying {
     private int legs;
 
     /** {@code candidates} are the peers to try after the relays. */
-    Relaying(Routes routes, Scheduler scheduler, ActiveThreads threads, FileEntry entry, List<NodeId> candidates) {
+    Relaying(Routes routes, Scheduler scheduler, Owner owner, FileEntry entry, List<NodeId> candidates) {
         this.chain = routes.chain();
         this.races = routes.races();
         this.probes = routes.probes();
         this.scheduler = scheduler;
-        this.threads = threads;
+        this.owner = owner;
         this.entry = entry;
         this.candidates = candidates;
     }
@@ -117,7 +117,7 @@ final class Relaying {
         }
 
         private Scheduler.Cancellable after(Duration delay) {
-            return scheduler.executeAfter(delay, () -> threads.run(this::run));
+            return scheduler.executeAfter(delay, () -> owner.workHere(this::run));
         }
 
         private void run() throws InterruptedException {

@@ -3,12 +3,10 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
-import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
-import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
@@ -18,7 +16,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Hashes every published file again at long intervals and a limited rate. A damaged file is pulled again from peers, also on its origin.
- * Runs as one serial task, one file at a time.
+ * Runs on one worker at a time, which hashes one file.
  *
  * <p>The start time and the progress of a scrub survive restarts, so a node that restarts every day still scrubs all its files. The very
  * first scrub begins at a random moment within a seventh of the interval.
@@ -32,54 +30,42 @@ final class Scrub {
     private static final Duration SAVE_EVERY = Duration.ofMinutes(1);
 
     private final PullerConfig config;
-    private final ManifestView manifest;
     private final LocalFiles files;
-    private final Scheduler scheduler;
     private final InstantSource wallClock;
     private final NodeLog log;
     private final Jitter jitter;
     private final Counters counters;
-    private final Selection selection;
-    private final PullQueue queue;
+    private final Owner owner;
+    private final PullParts parts;
+    private final Pulls pulls;
     private final Removals removals;
-    private final SerialTask task;
 
-    // Used only by the serial task.
+    // Each step starts the next one, so one worker at a time uses these fields.
     private boolean planned;
     private boolean running;
     private long begunMillis;
     private @Nullable FilePath cursor;
     private long savedNanos;
 
-    Scrub(
-            PullerConfig config,
-            ManifestView manifest,
-            LocalFiles files,
-            Scheduler scheduler,
-            InstantSource wallClock,
-            NodeLog log,
-            ActiveThreads threads,
-            Jitter jitter,
-            Counters counters,
-            Selection selection,
-            PullQueue queue,
-            Removals removals) {
-        this.config = config;
-        this.manifest = manifest;
-        this.files = files;
-        this.scheduler = scheduler;
-        this.wallClock = wallClock;
-        this.log = log;
-        this.jitter = jitter;
-        this.counters = counters;
-        this.selection = selection;
-        this.queue = queue;
+    Scrub(PullParts parts, Pulls pulls, Removals removals) {
+        this.parts = parts;
+        this.config = parts.config();
+        this.files = parts.files();
+        this.wallClock = parts.wallClock();
+        this.log = parts.log();
+        this.jitter = parts.jitter();
+        this.counters = parts.counters();
+        this.owner = parts.owner();
+        this.pulls = pulls;
         this.removals = removals;
-        this.task = new SerialTask(scheduler, threads, this::step);
     }
 
     void start() {
-        task.request();
+        owner.work(this::step);
+    }
+
+    private void stepAfter(Duration pause) {
+        owner.post(() -> owner.after(pause, this::start));
     }
 
     /** Schedules the next scrub, or the rest of a scrub that a restart interrupted. */
@@ -92,7 +78,7 @@ final class Scrub {
             Duration first = jitter.apply(interval.dividedBy(FIRST_WITHIN));
             begunMillis = wallClock.millis() - interval.minus(first).toMillis();
             save();
-            task.requestIn(first);
+            stepAfter(first);
             return;
         }
         begunMillis = last.begunMillis();
@@ -102,7 +88,7 @@ final class Scrub {
         // If the clock was set back, the next scrub must still begin within the interval.
         Duration passed = Duration.ofMillis(Math.max(0, wallClock.millis() - begunMillis));
         Duration left = jitter.apply(interval).minus(passed);
-        task.requestIn(running || left.compareTo(soonest) < 0 ? soonest : left);
+        stepAfter(running || left.compareTo(soonest) < 0 ? soonest : left);
     }
 
     private void step() throws InterruptedException {
@@ -114,7 +100,7 @@ final class Scrub {
             }
         } catch (RuntimeException e) {
             log.error(LOG, "a scrub failed unexpectedly; it will continue later", e);
-            task.requestIn(jitter.apply(config.scrubInterval().dividedBy(RESUMED_WITHIN)));
+            stepAfter(jitter.apply(config.scrubInterval().dividedBy(RESUMED_WITHIN)));
         }
     }
 
@@ -129,12 +115,12 @@ final class Scrub {
         if (page.isEmpty()) {
             running = false;
             save();
-            task.requestIn(jitter.apply(config.scrubInterval()));
+            stepAfter(jitter.apply(config.scrubInterval()));
             return;
         }
         PublishedFile file = page.get(0);
         FilePath path = file.path();
-        FileEntry entry = manifest.get(path);
+        FileEntry entry = parts.manifest().get(path);
         if (entry != null && entry.hasContentOf(file.entry())) {
             try {
                 scrub(entry);
@@ -143,15 +129,15 @@ final class Scrub {
             }
         }
         cursor = path;
-        if (scheduler.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
+        if (parts.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
             save();
         }
-        task.request();
+        start();
     }
 
     /** Stores the progress. Files that were scrubbed after the last call are scrubbed again after a restart. */
     private void save() {
-        savedNanos = scheduler.nanoTime();
+        savedNanos = parts.nanoTime();
         try {
             files.recordScrub(new Progress(begunMillis, !running, cursor).text());
         } catch (StorageException e) {
@@ -161,7 +147,7 @@ final class Scrub {
 
     private void scrub(FileEntry entry) throws StorageException, InterruptedException {
         if (!isIntact(entry)) {
-            boolean wanted = selection.wants(entry);
+            boolean wanted = parts.selection().wants(entry);
             log.failure(
                     LOG,
                     "{} was changed, damaged or deleted on this disk: {}",
@@ -169,9 +155,9 @@ final class Scrub {
                     wanted ? "this node fetches it again" : "this node's filter excludes the file, so it is removed");
             files.doubt(entry.path(), entry.sha256());
             if (!wanted) {
-                removals.add(entry.path());
+                owner.post(() -> removals.add(entry.path()));
             } else {
-                queue.fetchAgain(entry);
+                owner.post(() -> pulls.offer(entry, Pull.Occasion.DAMAGE));
             }
         }
     }
@@ -187,10 +173,6 @@ final class Scrub {
             counters.storageFailure(LOG, "cannot read {}", entry.version(), e);
             return false;
         }
-    }
-
-    void close() {
-        task.close();
     }
 
     /**

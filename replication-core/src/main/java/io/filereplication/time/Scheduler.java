@@ -51,6 +51,11 @@ public interface Scheduler extends Ticker, AutoCloseable {
     /** Blocks the calling worker for {@code duration}. A simulation runs other tasks in the meantime. */
     void sleep(Duration duration) throws InterruptedException;
 
+    /** Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays of a busy executor. */
+    default boolean mayRunOnCaller() {
+        return true;
+    }
+
     /** Creates a fair lock that may be held across I/O. A simulation runs other tasks while the lock is held. */
     default Lock newLock() {
         return new ReentrantLock(true);

@@ -1,5 +1,7 @@
 package io.filereplication.pull;
 
+import java.util.Comparator;
+import java.util.List;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import java.time.Duration;
@@ -10,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the states of a puller's pulls. The simulation reports which faults occurred in which state. */
 public final class PullProbe {
-    /** The constants of {@link Pull.State}, and two rare cases of them that faults must meet, too. */
+    /** The states of a {@link Pull}, told apart by the faults that they must meet. */
     public enum State {
         QUEUED,
         /** Queued to have the file at its path hashed. */
@@ -28,33 +30,34 @@ public final class PullProbe {
     /** Longest time for which a node shows its old files after a start. */
     public static final Duration CATCH_UP_CHANGE_TIMEOUT = ScanPass.CATCH_UP_CHANGE_TIMEOUT;
 
-    private final PullQueue queue;
+    private final Puller puller;
 
     public PullProbe(Puller puller) {
-        queue = puller.queue;
+        this.puller = puller;
+    }
+
+    /** The simulation runs one task at a time, and none of them stops inside an event. */
+    private List<Pull> all() {
+        return puller.owner.read(() -> puller.pulls.all().toList());
     }
 
     /** Returns the states of the pulls of {@code paths}. */
     public Set<State> statesOf(Collection<FilePath> paths) {
         Set<State> states = EnumSet.noneOf(State.class);
-        for (Pull pull : queue.all()) {
-            if (paths.contains(pull.path())) {
-                states.add(of(pull));
-            }
-        }
+        all().stream().filter(pull -> paths.contains(pull.path())).forEach(pull -> states.add(of(pull)));
         return states;
     }
 
-    /** Returns the states of all pulls. */
+    /** Returns the states of all pulls that no hold request waits for. */
     public Set<State> states() {
         Set<State> states = EnumSet.noneOf(State.class);
-        queue.all().forEach(pull -> states.add(of(pull)));
+        all().stream().filter(pull -> pull.hold() == null).forEach(pull -> states.add(of(pull)));
         return states;
     }
 
-    /** Returns the number of pulls in any state. */
+    /** Returns the number of pulls of registered files, in any state. */
     public int size() {
-        return queue.all().size();
+        return all().size();
     }
 
     /**
@@ -62,27 +65,27 @@ public final class PullProbe {
      * no such file or if pulls are paused.
      */
     public @Nullable FileVersion neglected(boolean small) {
-        Pull oldest = null;
-        for (Pull pull : queue.all()) {
-            boolean isKind = PullQueue.isSmall(pull.entry) == small;
-            if (isKind && isBeingPulled(pull.state())) {
-                return null;
-            }
-            if (isKind && of(pull) == State.QUEUED && (oldest == null || pull.turn < oldest.turn)) {
-                oldest = pull;
-            }
+        List<Pull> ofKind = all().stream().filter(pull -> PullQueue.isSmall(pull.entry) == small).toList();
+        if (puller.pulls.isStopped() || ofKind.stream().anyMatch(pull -> pull.isInFlight() && of(pull) != State.VERIFYING)) {
+            return null;
         }
-        return oldest == null || queue.isStopped() ? null : oldest.entry.version();
-    }
-
-    private static boolean isBeingPulled(Pull.State state) {
-        return state.isInFlight() && state != Pull.State.VERIFYING;
+        return ofKind.stream()
+                .filter(pull -> of(pull) == State.QUEUED && pull.hold() == null)
+                .min(Comparator.comparingLong(pull -> ((Pull.Queued) pull.state).turn()))
+                .map(pull -> pull.entry.version())
+                .orElse(null);
     }
 
     private State of(Pull pull) {
-        if (queue.isToVerify(pull)) {
-            return State.UNVERIFIED;
+        if (pull.state instanceof Pull.Queued queued) {
+            return queued.purpose() == Job.Purpose.VERIFY ? State.UNVERIFIED : State.QUEUED;
         }
-        return queue.hasFailed(pull) ? State.FAILED : State.valueOf(pull.state().name());
+        if (pull.state instanceof Pull.Running running) {
+            return running.purpose() == Job.Purpose.VERIFY ? State.VERIFYING : State.FETCHING;
+        }
+        if (pull.state instanceof Pull.AwaitsRetry) {
+            return pull.hasFailed(puller.parts.config().attempts()) ? State.FAILED : State.AWAITS_RETRY;
+        }
+        return pull.state == Pull.Stage.AWAITS_CHANGE ? State.AWAITS_CHANGE : State.PUBLISHING;
     }
 }

@@ -347,11 +347,10 @@ class PullerOutcomesTest {
 
     @Test
     void aRequestedVerificationGoesFirst() {
-        node.started();
         List<FileEntry> entries = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             node.files.write(FilePath.of("f" + i), CONTENT);
-            entries.add(FakeManifest.entry(FilePath.of("f" + i), CONTENT, A, new Lsn(i, 0)));
+            entries.add(node.manifest.register(FilePath.of("f" + i), CONTENT, A));
         }
         node.puller.verifySoon(entries.get(0));
         node.puller.verifySoon(entries.get(1));

@@ -241,7 +241,7 @@ class PullerThreadsTest {
                 .anyMatch(frame -> frame.getMethodName().equals("inTurn"));
     }
 
-    /** A worker passes a pull on without the lock of the queue, while the apply thread may end the pull or give it to a change. */
+    /** Workers report while the apply thread may end the pull or give it to a change. */
     @Test
     void noPullIsLeftBehindWhenFilesAreReplacedOnTheirWay() throws Exception {
         FakeManifest news = new FakeManifest();
@@ -284,8 +284,7 @@ class PullerThreadsTest {
                 busy.awaitLocal(entry.path(), entry.contentLsn()).get();
             }
             await().atMost(Duration.ofSeconds(30))
-                    .until(() -> busy.queue.all().isEmpty()
-                            && busy.queue.isAtRest()
+                    .until(() -> busy.owner.read(() -> busy.pulls.all().findAny().isEmpty() && busy.pulls.isAtRest())
                             && busy.caughtUpIndex() == news.appliedIndex());
         }
     }

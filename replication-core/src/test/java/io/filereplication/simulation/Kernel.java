@@ -129,6 +129,11 @@ final class Kernel {
         return steps;
     }
 
+    /** Decides by the seed that another task comes first, as often as at a step. */
+    boolean switches() {
+        return choices.nextInt(1_000) < switchPermille;
+    }
+
     long handovers() {
         return handovers;
     }

@@ -68,6 +68,11 @@ final class VirtualScheduler implements Scheduler {
     }
 
     @Override
+    public boolean mayRunOnCaller() {
+        return !kernel.switches();
+    }
+
+    @Override
     public VirtualLock newLock() {
         VirtualLock lock = new VirtualLock(kernel);
         locks.add(lock);

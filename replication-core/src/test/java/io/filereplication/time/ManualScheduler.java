@@ -34,6 +34,7 @@ public class ManualScheduler implements Scheduler {
     private Duration lastDelay = Duration.ZERO;
     private boolean closed;
     private boolean full;
+    private volatile boolean mayRunOnCaller = true;
     /** Number of tasks that are accepted before one is refused. Negative if none is refused. */
     private int acceptedBeforeRefusal = -1;
 
@@ -60,6 +61,16 @@ public class ManualScheduler implements Scheduler {
     /** A full scheduler refuses all tasks. */
     public synchronized void setFull(boolean isFull) {
         full = isFull;
+    }
+
+    /** From now on, a {@link SerialExecutor} queues every task, as if it were always busy. */
+    public void neverRunOnCaller() {
+        mayRunOnCaller = false;
+    }
+
+    @Override
+    public boolean mayRunOnCaller() {
+        return mayRunOnCaller;
     }
 
     @Override

@@ -53,11 +53,46 @@ class SerialExecutorTest {
     }
 
     @Test
-    void noTaskBeginsAfterTheSchedulerIsClosed() {
-        executor.execute(scheduler::close);
-        executor.execute(() -> done.add("second"));
+    void noWorkerStartsAfterTheSchedulerIsClosed() {
+        executor.execute(() -> {
+            scheduler.close();
+            executor.execute(() -> done.add("second"));
+        });
         scheduler.runAll();
 
         assertThat(done).isEmpty();
+    }
+
+    @Test
+    void anIdleExecutorRunsATaskOnItsCallerButNeverAheadOfAnother() {
+        executor.executeHereIfIdle(() -> {
+            executor.executeHereIfIdle(() -> done.add("second"));
+            done.add("first");
+        });
+        executor.executeHereIfIdle(() -> done.add("third"));
+        assertThat(done).containsExactly("first");
+
+        scheduler.runAll();
+
+        assertThat(done).containsExactly("first", "second", "third");
+    }
+
+    @Test
+    void aCallComesAfterTheWaitingTasksAndAReadBeforeThem() {
+        executor.execute(() -> done.add("waiting"));
+
+        assertThat(executor.read(done::size)).isZero();
+        assertThat(executor.call(done::size)).isOne();
+    }
+
+    @Test
+    void aCallerThatOutrunsTheWorkerRunsTheOldestTask() {
+        executor.execute(() -> done.add("oldest"));
+        for (int i = 0; i < SerialExecutor.MAX_WAITING; i++) {
+            assertThat(done).isEmpty();
+            executor.executeHereIfIdle(() -> done.add("later"));
+        }
+
+        assertThat(done).containsExactly("oldest");
     }
 }

@@ -1,0 +1,54 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.HoldAnswer;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Another member's request to keep a file that it is about to register, while a {@link Pull} serves the request. Repeated requests share this
+ * object. Only the {@link Owner} uses it, except for the final fields.
+ */
+final class Hold {
+    /** A requester repeats its request about once a second, until its put has a quorum or has failed. */
+    private static final Duration REPEAT_TIMEOUT = Duration.ofSeconds(10);
+
+    /** The file, with the first requester as its origin. */
+    final FileEntry entry;
+    /** The bytes of older copies that the worker has hashed. They count as progress. */
+    final AtomicLong hashedBytes = new AtomicLong();
+
+    long requestedNanos;
+    boolean isRunning;
+    /** Null until the pull is done with this request. */
+    @Nullable
+    Outcome outcome;
+
+    /**
+     * The end of a hold.
+     *
+     * @param verdict null if the hold was dropped, for example because its file was registered
+     * @param promise the response, if the worker has promised the file
+     */
+    record Outcome(Job.@Nullable Verdict verdict, @Nullable HoldAnswer promise, long atNanos) {}
+
+    Hold(FileEntry entry, long nowNanos) {
+        this.entry = entry;
+        this.requestedNanos = nowNanos;
+    }
+
+    Job.@Nullable Verdict verdict() {
+        return outcome == null ? null : outcome.verdict();
+    }
+
+    @Nullable
+    HoldAnswer promise() {
+        return outcome == null ? null : outcome.promise();
+    }
+
+    /** Returns true if a put still waits for this file. */
+    boolean isAwaited(long nowNanos) {
+        return nowNanos - requestedNanos < REPEAT_TIMEOUT.toNanos();
+    }
+}

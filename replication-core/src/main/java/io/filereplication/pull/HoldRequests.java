@@ -1,0 +1,238 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
+import io.filereplication.HoldAnswer;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.fetch.Chain;
+import io.filereplication.pull.Job.Verdict;
+import io.filereplication.time.Backoff;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Responds to hold requests, the receiving side of a write quorum. This node gets files before they are registered, and promises to hold them
+ * until the current round of the manifest is over. The bytes of a put are therefore on several disks before the commit. Each file is a {@link Pull}
+ * that ends at <em>kept</em>.
+ *
+ * <p>A few small files come straight from the requester, on the thread of the request. Larger files and batches of small files come along their
+ * chain in the background, and the requester polls by repeating its request. So the time of a response does not depend on the amount of data, or on
+ * a relay.
+ */
+final class HoldRequests {
+    private static final Logger LOG = LoggerFactory.getLogger(HoldRequests.class);
+    /** The store and the wire name a file by an entry. This version in it says that the file is not registered. */
+    private static final Lsn UNREGISTERED = new Lsn(0, 0);
+
+    private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
+    /** A response waits this long for its batches, which spares the polls on a fast link. */
+    private static final Duration BATCH_WAIT = Duration.ofMillis(500);
+
+    private static final Backoff BATCH_POLL = new Backoff(Duration.ofMillis(1), Duration.ofMillis(4));
+    /** The hash for a put that is never registered serves other puts of the same file for this long. */
+    private static final Duration VERIFIED_TIMEOUT = Duration.ofHours(1);
+
+    private final PullParts parts;
+    private final Owner owner;
+    private final Pulls pulls;
+    /**
+     * The last hold in the background for each content, the oldest first, until its registration. Only the owner uses this map. A requester
+     * repeats all requests after the end of a round, and a hash for each request could take longer than a round. And a file that fails between two
+     * requests would always seem to wait for its first turn.
+     */
+    private final Map<Content, Hold> recent = new LinkedHashMap<>();
+
+    private record Content(FilePath path, Sha256 sha256, long sizeBytes) {
+        Content(FileEntry entry) {
+            this(entry.path(), entry.sha256(), entry.sizeBytes());
+        }
+    }
+
+    /** One file of one request. The thread of the request and its calls of the owner use it in turns. */
+    private static final class Item {
+        final FileEntry entry;
+        final boolean mayTrust;
+        /** The hold that waits or runs for this file. */
+        @Nullable
+        Hold hold;
+        /** The hold that has ended since the last request. */
+        @Nullable
+        Hold earlier;
+
+        @Nullable
+        HoldAnswer response;
+
+        Item(NodeId requester, FileToHold file) {
+            entry = new FileEntry(
+                    file.path(), file.sha256(), file.sizeBytes(), requester, Instant.EPOCH, file.attributes(), UNREGISTERED, UNREGISTERED);
+            mayTrust = file.mayTrust();
+        }
+
+        boolean isOpen() {
+            return hold == null && response == null;
+        }
+
+        boolean isSmall() {
+            return PullQueue.isSmall(entry);
+        }
+    }
+
+    HoldRequests(PullParts parts, Pulls pulls) {
+        this.parts = parts;
+        this.owner = parts.owner();
+        this.pulls = pulls;
+    }
+
+    /** Returns a response for each file, in order. On the thread of the request; blocks on the network and the disk. */
+    List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
+        List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
+        // The current round is unknown until this process's writer session is open.
+        List<Item> verified = parts.manifest().isSettled() ? owner.call(() -> pulls.isStopped() ? null : lookUp(items)) : null;
+        if (verified == null) {
+            return Collections.nCopies(files.size(), HoldAnswer.BUSY);
+        }
+        owner.workHere(() -> {
+            items.stream().filter(item -> item.isOpen() && !willKeep(item.entry)).forEach(item -> item.response = HoldAnswer.NOT_WANTED);
+            promise(items.stream().filter(item -> item.mayTrust).toList(), true);
+            promise(verified, false);
+            List<Item> missing = items.stream().filter(Item::isOpen).toList();
+            Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));
+            if (direct == null) {
+                awaitBatches(items);
+            } else {
+                pulls.run(direct); // their put should not wait for a batch that shares its request
+            }
+        });
+        return owner.call(() -> items.stream().map(this::response).toList()).stream()
+                .map(Supplier::get)
+                .toList();
+    }
+
+    /** Makes the next put of this file hash it again. On the owner. */
+    void onRegistered(FileEntry entry) {
+        if (!recent.isEmpty()) {
+            recent.remove(new Content(entry));
+        }
+    }
+
+    /** Finds the holds of earlier requests, and returns the items whose bytes were verified for them. On the owner. */
+    private List<Item> lookUp(List<Item> items) {
+        long now = parts.nanoTime();
+        List<Item> verified = new ArrayList<>();
+        for (Item item : items) {
+            Hold hold = recent.get(new Content(item.entry));
+            if (hold != null && hold.outcome == null) {
+                hold.requestedNanos = now;
+                item.hold = hold;
+            } else if (hold != null) {
+                item.earlier = hold;
+                if (hold.verdict() == Verdict.KEPT && now - hold.outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+                    verified.add(item);
+                }
+            }
+        }
+        return verified;
+    }
+
+    /** A put of registered content leaves the entry its origin, which keeps the file despite its filter. */
+    private boolean willKeep(FileEntry entry) {
+        FileEntry present = parts.manifest().get(entry.path());
+        return parts.selection().wants(entry)
+                || (present != null && present.hasContentOf(entry) && parts.selection().isOwn(present));
+    }
+
+    private void promise(List<Item> items, boolean mayLink) {
+        List<Item> open = items.stream().filter(Item::isOpen).toList();
+        List<@Nullable HoldAnswer> responses = PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayLink);
+        for (int i = 0; i < open.size(); i++) {
+            open.get(i).response = responses.get(i);
+        }
+    }
+
+    /** Gives each file a pull. Returns the job of the small files if they are few, or null. On the owner. */
+    private Pulls.@Nullable Started begin(List<Item> missing) {
+        boolean isBatch = Chain.isRelayed(missing.stream().filter(Item::isSmall).mapToLong(item -> item.entry.sizeBytes()).sum());
+        List<Hold> direct = new ArrayList<>();
+        pulls.makeRoomForHolds(missing.size());
+        for (Item item : missing) {
+            Hold hold = pulls.hold(item.entry);
+            item.hold = hold;
+            if (hold == null) {
+                continue;
+            }
+            hold.requestedNanos = parts.nanoTime();
+            recent.remove(new Content(item.entry));
+            if (item.isSmall() && !isBatch && !hold.isRunning) {
+                direct.add(hold);
+            } else {
+                recent.put(new Content(item.entry), hold);
+            }
+        }
+        while (recent.size() > MAX_REMEMBERED) {
+            recent.remove(recent.keySet().iterator().next());
+        }
+        return direct.isEmpty() ? null : pulls.takeAtOnce(direct);
+    }
+
+    private void awaitBatches(List<Item> items) throws InterruptedException {
+        List<Hold> batch = items.stream().filter(Item::isSmall).map(item -> item.hold).filter(Objects::nonNull).toList();
+        long begun = parts.nanoTime();
+        Duration pause = Duration.ZERO;
+        while (owner.read(() -> batch.stream().anyMatch(hold -> hold.outcome == null))
+                && parts.nanoTime() - begun < BATCH_WAIT.toNanos()) {
+            pause = BATCH_POLL.after(pause);
+            parts.scheduler().sleep(pause);
+        }
+    }
+
+    /** Decides the response on the owner. The result may need I/O, so the thread of the request evaluates it. */
+    private Supplier<HoldAnswer> response(Item item) {
+        Hold hold = item.hold;
+        Hold earlier = item.earlier;
+        HoldAnswer known = hold == null ? item.response : hold.promise();
+        if (known != null) {
+            return () -> known;
+        }
+        boolean isOver = hold != null && hold.outcome != null;
+        if (isOver && hold.verdict() != Verdict.KEPT) {
+            recent.remove(new Content(item.entry), hold); // a failure is reported once
+        }
+        Verdict last = isOver ? hold.verdict() : earlier == null ? null : earlier.verdict();
+        if (last == Verdict.NO_ROOM) {
+            return () -> HoldAnswer.NO_ROOM;
+        }
+        if (isOver && last != null) {
+            return () -> HoldAnswer.BUSY;
+        }
+        if (hold == null || (hold.isRunning && !isOver)) {
+            return () -> fetching(item, hold);
+        }
+        return last != null && last != Verdict.KEPT
+                ? () -> fetching(item, earlier)
+                : () -> HoldAnswer.queued(parts.counters().pulledBytes());
+    }
+
+    private HoldAnswer fetching(Item item, @Nullable Hold hold) {
+        try {
+            long hashed = hold == null ? 0 : hold.hashedBytes.get();
+            return HoldAnswer.fetching(item.isSmall() ? 0 : hashed + parts.files().received(item.entry));
+        } catch (StorageException e) {
+            LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
+            return HoldAnswer.fetching(0);
+        }
+    }
+}

@@ -1,0 +1,104 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.HoldAnswer;
+import io.filereplication.NodeId;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/** The work that {@link Pulls} gives to one {@link PullWorker}: one large file, or several small ones. Each item gets a {@link Result}. */
+record Job(Purpose purpose, List<Item> items) {
+    enum Purpose {
+        /** Fetch registered files from the peers, and keep them. */
+        FETCH,
+        /** Fetch files from the member that is about to register them, keep them, and promise to hold them. */
+        HOLD,
+        /** Hash the file of unknown content at the path. */
+        VERIFY
+    }
+
+    /**
+     * One file of a job. Compare items by identity.
+     *
+     * @param hold the request, if the purpose is {@link Purpose#HOLD}
+     * @param isCancelled set when the pull ends. The worker then deletes the partial file
+     */
+    record Item(
+            FileEntry entry,
+            Pull.Occasion occasion,
+            long queuedAtNanos,
+            Findings findings,
+            @Nullable Hold hold,
+            AtomicBoolean isCancelled) {}
+
+    /**
+     * The knowledge that one attempt passes to the next.
+     *
+     * @param sentBadBytes peers that sent bad bytes of this version. They are tried last
+     * @param withoutFile peers whose last response was that they do not have the file
+     * @param isUnavailable true if every other member is among {@code withoutFile}
+     * @param fromPeer true if a peer sent some of the bytes
+     * @param skipsPath true if the file at the path has other content or could not be read, so that the next try fetches from the peers. The
+     *     try after that checks the path again: the disk may have recovered, or an operator may have restored the only good copy
+     */
+    record Findings(
+            Set<NodeId> sentBadBytes,
+            Set<NodeId> withoutFile,
+            boolean isUnavailable,
+            boolean fromPeer,
+            boolean skipsPath) {
+        static final Findings NONE = new Findings(Set.of(), Set.of(), false, false, false);
+
+        Findings skippingPath(boolean skips) {
+            return new Findings(sentBadBytes, withoutFile, isUnavailable, fromPeer, skips);
+        }
+    }
+
+    enum Verdict {
+        /** The bytes are verified, complete and durable, but have no path yet. */
+        KEPT,
+        /** The path has this content. */
+        HERE,
+        /** The path has a file of unknown content, which must be hashed first. */
+        UNKNOWN_CONTENT,
+        /** The hash has shown that the path has other content. */
+        OTHER_CONTENT,
+        /** The file at the path could not be hashed. */
+        UNREADABLE,
+        /** Not tried: the first peer for this file differs from that of its job, and the file should not wait for a slow peer. */
+        OTHER_PEER,
+        /** No peer sent the file, or the disk failed. This counts as an attempt. */
+        FAILED,
+        /** The peers were busy or behind, or another worker has the partial file. */
+        BUSY,
+        /** No member is known that could be asked. */
+        NO_PEER,
+        /** The disk has too little free space for this file. */
+        NO_ROOM
+    }
+
+    /**
+     * The result for one item.
+     *
+     * @param reason for logs and the status
+     * @param startsAt the first peer, with {@link Verdict#OTHER_PEER}
+     * @param promise the response to a hold request, if the worker has promised the file
+     */
+    record Result(
+            Item item,
+            Verdict verdict,
+            String reason,
+            Findings findings,
+            @Nullable NodeId startsAt,
+            @Nullable HoldAnswer promise) {
+        Result(Item item, Verdict verdict, String reason) {
+            this(item, verdict, reason, item.findings(), null, null);
+        }
+
+        Result withPromise(@Nullable HoldAnswer response) {
+            return new Result(item, verdict, reason, findings, startsAt, response);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+package io.filereplication.pull;
+
+import io.filereplication.NodeId;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Notices that the members or their addresses have changed, so that waiting pulls are retried at once. A worker reads the members, because that
+ * may wait for a lock of Ratis. Only the {@link Owner} uses this class, except for {@link #read}.
+ */
+final class MemberWatch {
+    private static final Logger LOG = LoggerFactory.getLogger(MemberWatch.class);
+
+    private enum Check {
+        NONE,
+        /** A timer will request a poll. */
+        SCHEDULED,
+        /** Retry if the members differ. */
+        POLL,
+        /** Retry in any case. */
+        CHANGE
+    }
+
+    private final PullParts parts;
+    private final Runnable retryAll;
+    private final BooleanSupplier arePullsWaiting;
+    private final Owner.Slot slot;
+
+    private Check next = Check.NONE;
+    private Set<NodeId> known = Set.of();
+    private long changes;
+
+    MemberWatch(PullParts parts, Runnable retryAll, BooleanSupplier arePullsWaiting) {
+        this.parts = parts;
+        this.retryAll = retryAll;
+        this.arePullsWaiting = arePullsWaiting;
+        this.slot = parts.owner().newSlot();
+    }
+
+    /** The current members; empty if they are unknown. On a worker. */
+    Set<NodeId> read() {
+        try {
+            return Set.copyOf(parts.peers().membership().members());
+        } catch (RuntimeException e) {
+            parts.log().error(LOG, "cannot read the list of members", e);
+            return Set.of();
+        }
+    }
+
+    /** The number of times that the waiting pulls were retried. */
+    long changes() {
+        return changes;
+    }
+
+    void onChanged() {
+        next = Check.CHANGE;
+    }
+
+    /**
+     * A pull has found no peer. Polls while pulls wait, because a node that joins by a snapshot may learn its peers without an event.
+     *
+     * @param changesBefore {@link #changes} when that pull began. If it differs, the pull has missed a retry
+     */
+    void pollSoon(long changesBefore) {
+        if (changesBefore != changes) {
+            onChanged();
+        } else if (next == Check.NONE && arePullsWaiting.getAsBoolean()) {
+            next = Check.SCHEDULED;
+            parts.owner().after(parts.config().initialBackoff(), () -> next = next == Check.SCHEDULED ? Check.POLL : next);
+        }
+    }
+
+    void startWork() {
+        if ((next == Check.POLL || next == Check.CHANGE) && !slot.isBusy()) {
+            boolean hasChanged = next == Check.CHANGE;
+            next = Check.NONE;
+            slot.start(() -> {
+                Set<NodeId> members = read();
+                parts.owner().post(() -> onRead(members, hasChanged));
+            });
+        }
+    }
+
+    private void onRead(Set<NodeId> members, boolean hasChanged) {
+        if (hasChanged || !members.equals(known)) {
+            known = members;
+            changes++;
+            parts.counters().forgetAllBut(members);
+            retryAll.run();
+        } else {
+            pollSoon(changes);
+        }
+    }
+}
