@@ -67,6 +67,14 @@ final class Owner {
         });
     }
 
+    /** Like {@link #call}, without a result. */
+    void run(Runnable event) {
+        boolean unused = call(() -> {
+            event.run();
+            return true;
+        });
+    }
+
     /** Reads the state between two events. */
     <T> T read(Supplier<T> query) {
         return executor.read(query);
@@ -94,11 +102,10 @@ final class Owner {
 
     /** Runs {@code last} as the last event, cancels the timers, interrupts the workers and waits for them. */
     void close(Runnable last) {
-        boolean unused = call(() -> {
+        run(() -> {
             last.run();
             List.copyOf(timers).forEach(Timer::cancel);
             isClosed = true;
-            return true;
         });
         workers.close(CLOSE_TIMEOUT);
     }

@@ -213,6 +213,43 @@ class HoldRequestsTest {
     }
 
     @Test
+    void aRegistrationTakesOverTheRunningHoldAndDoesNotRaceIt() {
+        node.fetcher.has(A, LARGE);
+        node.fetcher.hook = () -> {
+            node.fetcher.hook = () -> {};
+            node.manifest.register(PATH, LARGE, A);
+            node.run();
+            assertThat(node.count("in_flight")).isOne();
+            assertThat(node.puller.failures(1)).isEmpty();
+        };
+        hold(LARGE);
+        node.run();
+
+        assertThat(node.count("pulled")).isOne();
+    }
+
+    @Test
+    void aPutThatBringsTheOnlyCopyEndsThePauseOfItsPull() {
+        node.candidates.remove(A);
+        FileEntry entry = node.manifest.register(PATH, SMALL, A);
+        node.advance(Duration.ofHours(1));
+        node.fetcher.has(A, SMALL);
+
+        assertThat(hold(SMALL).state()).isEqualTo(State.HELD);
+        node.run();
+        node.assertHere(entry);
+    }
+
+    @Test
+    void aHoldIsNoMissingFile() {
+        node.fetcher.has(A, LARGE);
+        hold(LARGE);
+
+        assertThat(node.count("missing") + node.count("in_flight")).isZero();
+        assertThat(node.puller.caughtUpIndex()).isEqualTo(node.manifest.appliedIndex());
+    }
+
+    @Test
     void whatTheFilterLeavesOutIsNotHeld() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             assertThat(picky.puller.hold(A, List.of(file(SMALL)))).containsExactly(HoldAnswer.NOT_WANTED);

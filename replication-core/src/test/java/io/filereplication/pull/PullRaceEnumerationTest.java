@@ -15,7 +15,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
-import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Enumerates all races of two events with a pull of the same path. Events can occur at each call of the store, at each fetch and at each
@@ -44,17 +45,18 @@ class PullRaceEnumerationTest {
         PUT_HERE
     }
 
-    @Test
-    void noPairOfEventsAtAnyTwoStepsLosesOrRevivesAnything() {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void noPairOfEventsAtAnyTwoStepsLosesOrRevivesAnything(boolean ownerLags) {
         int interleavings = 0;
         for (Start start : Start.values()) {
-            int steps = new Run(start, -1, Event.NOTHING, -1, Event.NOTHING).play();
+            int steps = new Run(ownerLags, start, -1, Event.NOTHING, -1, Event.NOTHING).play();
             for (int i = 0; i <= steps; i++) {
                 for (Event first : EnumSet.complementOf(EnumSet.of(Event.NOTHING))) {
-                    new Run(start, i, first, -1, Event.NOTHING).play();
+                    new Run(ownerLags, start, i, first, -1, Event.NOTHING).play();
                     for (int j = i; j <= steps + 2; j++) {
                         for (Event second : EnumSet.complementOf(EnumSet.of(Event.NOTHING))) {
-                            new Run(start, i, first, j, second).play();
+                            new Run(ownerLags, start, i, first, j, second).play();
                             interleavings++;
                         }
                     }
@@ -74,7 +76,7 @@ class PullRaceEnumerationTest {
         /** Position of the last visible content among all registered contents of the path. */
         private int past;
 
-        Run(Start start, int i, Event first, int j, Event second) {
+        Run(boolean ownerLags, Start start, int i, Event first, int j, Event second) {
             name = start + ": " + first + " at step " + i + ", " + second + " at step " + j;
             at.add(i);
             at.add(j);
@@ -83,6 +85,9 @@ class PullRaceEnumerationTest {
             node.fetcher.has(A, SECOND);
             node.manifest.register(OTHER, FIRST, A);
             prepare(start);
+            if (ownerLags) {
+                node.scheduler.neverRunOnCaller();
+            }
             node.files.hook = call -> here(true);
             node.fetcher.hook = () -> here(true);
             node.files.disk.failWhen(StorageException.Kind.FAILED, change -> {

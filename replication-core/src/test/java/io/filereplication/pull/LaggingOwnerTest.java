@@ -1,0 +1,78 @@
+package io.filereplication.pull;
+
+import static io.filereplication.pull.OneNode.A;
+import static io.filereplication.pull.OneNode.PATH;
+import static io.filereplication.pull.OneNode.content;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** The apply thread never waits for the owner, so the manifest may be ahead of the owner's state. Readers must not notice. */
+class LaggingOwnerTest {
+    private static final byte[] OLD = content("old");
+    private static final byte[] NEW = content("new");
+
+    private final OneNode node = new OneNode();
+
+    @BeforeEach
+    void ownerLags() {
+        node.fetcher.has(A, OLD);
+        node.fetcher.has(A, NEW);
+        node.manifest.register(FilePath.of("first"), OLD, A);
+        node.started().scheduler.neverRunOnCaller();
+    }
+
+    @AfterEach
+    void close() {
+        node.close();
+    }
+
+    @Test
+    void theIndexStaysBelowARegistrationThatTheOwnerHasNotSeen() {
+        long before = node.manifest.appliedIndex();
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        assertThat(node.puller.caughtUpIndex()).isEqualTo(before);
+
+        node.run();
+        assertThat(node.puller.caughtUpIndex()).isEqualTo(entry.lsn().index());
+    }
+
+    @Test
+    void aSnapshotEndsTheReadinessAtOnce() {
+        long before = node.manifest.appliedIndex();
+        node.manifest.install(20, List.of(FakeManifest.entry(PATH, NEW, A, new Lsn(10, 0))));
+
+        assertThat(node.puller.fullyCaughtUp()).isFalse();
+        assertThat(node.puller.showsWholeChanges()).isFalse();
+        assertThat(node.puller.caughtUpIndex()).isLessThanOrEqualTo(before);
+        node.run();
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
+    @Test
+    void aVersionThatWasReplacedBeforeItsEventIsNeverFetched() {
+        node.fetcher.asked.clear();
+        node.manifest.register(PATH, OLD, A);
+        FileEntry entry = node.manifest.register(PATH, NEW, A);
+        node.run();
+
+        node.assertHere(entry);
+        assertThat(node.fetcher.asked).hasSize(1);
+    }
+
+    @Test
+    void theIndexOfAClosedPullerIgnoresLaterChanges() {
+        long before = node.manifest.appliedIndex();
+        node.manifest.register(PATH, NEW, A);
+        node.puller.close();
+        node.manifest.register(FilePath.of("later"), NEW, A);
+
+        assertThat(node.puller.caughtUpIndex()).isEqualTo(before);
+    }
+}
