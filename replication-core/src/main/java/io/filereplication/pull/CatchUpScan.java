@@ -137,7 +137,7 @@ final class CatchUpScan {
             scanned += entries.scanned();
             entries.here().forEach(pulls::onFoundHere);
             for (FileEntry entry : entries.missing()) {
-                enqueued += pulls.offer(entry, Pull.Occasion.SCAN) ? 1 : 0;
+                enqueued += pulls.offer(entry, Occasion.SCAN) ? 1 : 0;
             }
             if (entries.isLast()) {
                 finish();

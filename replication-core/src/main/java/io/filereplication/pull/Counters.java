@@ -102,7 +102,7 @@ final class Counters {
         boolean isOwn = pull.entry.originNodeId().equals(config.selfNodeId());
         time(begunNanos, (timings, took) -> timings.published(pull.entry.sizeBytes(), took));
         add(isOwn && !pull.findings.fromPeer() ? PullNumber.PUBLISHED_LOCAL : PullNumber.PULLED);
-        if (!isOwn && (pull.occasion == Pull.Occasion.REGISTERED || pull.occasion == Pull.Occasion.REGISTERED_IN_PAUSE)) {
+        if (!isOwn && (pull.occasion == Occasion.REGISTERED || pull.occasion == Occasion.REGISTERED_IN_PAUSE)) {
             time(pull.occasionNanos, PullTimings::registeredToPublished);
         }
     }

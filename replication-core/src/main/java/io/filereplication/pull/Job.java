@@ -6,6 +6,7 @@ import io.filereplication.NodeId;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /** The work that {@link Pulls} gives to one {@link PullWorker}: one large file, or several small ones. Each item gets a {@link Result}. */
@@ -22,16 +23,20 @@ record Job(Purpose purpose, List<Item> items) {
     /**
      * One file of a job. Compare items by identity.
      *
-     * @param hold the request, if the purpose is {@link Purpose#HOLD}
+     * @param hashedBytes the worker adds the bytes of older copies that it hashes for a hold
      * @param isCancelled set when the pull ends. The worker then deletes the partial file
      */
     record Item(
             FileEntry entry,
-            Pull.Occasion occasion,
+            Occasion occasion,
             long queuedAtNanos,
             Findings findings,
-            @Nullable Hold hold,
-            AtomicBoolean isCancelled) {}
+            AtomicLong hashedBytes,
+            AtomicBoolean isCancelled) {
+        Item(FileEntry entry, Occasion occasion, long queuedAtNanos, Findings findings, AtomicLong hashedBytes) {
+            this(entry, occasion, queuedAtNanos, findings, hashedBytes, new AtomicBoolean());
+        }
+    }
 
     /**
      * The knowledge that one attempt passes to the next.

@@ -59,7 +59,7 @@ public final class PinnedFiles implements AutoCloseable {
     private boolean fetch(FileEntry entry) {
         Pull pull = pulls.find(entry);
         if (pull == null && !isHere(entry)) {
-            pulls.offer(entry, Pull.Occasion.VIEW);
+            pulls.offer(entry, Occasion.VIEW);
         }
         return pull == null
                 || !(pull.findings.isUnavailable() || pull.hasFailed(parts.config().attempts()))

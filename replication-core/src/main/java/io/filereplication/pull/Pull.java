@@ -26,7 +26,7 @@ final class Pull {
             @Nullable Hold hold) implements State {}
 
     /** A worker has the item. {@code memberChanges} is {@link MemberWatch#changes} at the start. */
-    record Running(Job.Purpose purpose, Job.Item item, long memberChanges) implements State {}
+    record Running(Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long memberChanges) implements State {}
 
     /** A try has failed, and the timer will queue the pull again. */
     record AwaitsRetry(long dueNanos, Scheduler.Cancellable timer) implements State {}
@@ -43,29 +43,6 @@ final class Pull {
         NEW,
         /** The file is published, found here, held, superseded or deferred. */
         ENDED
-    }
-
-    /** The reason for a pull. */
-    enum Occasion {
-        /** Another member is about to register the file. The pull has no version, and ends when the file is kept. */
-        HOLD,
-        /** The file was just registered, or was requested. */
-        REGISTERED,
-        /** The file was registered while pulling was paused. */
-        REGISTERED_IN_PAUSE,
-        /** A scan found the file missing. */
-        SCAN,
-        /** The file was here, but its bytes are gone or have changed. */
-        DAMAGE,
-        /** A view or a reader needs the file, which may no longer be registered. */
-        VIEW,
-        /** A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and is missing only if the hash is wrong. */
-        DOUBT;
-
-        /** Returns true if the other members should have the file already, because it is not new. */
-        boolean isCatchingUp() {
-            return this != HOLD && this != REGISTERED;
-        }
     }
 
     /**
@@ -177,7 +154,7 @@ final class Pull {
     @Nullable
     Hold hold() {
         if (state instanceof Running running) {
-            return running.item().hold();
+            return running.hold();
         }
         return state instanceof Queued queued ? queued.hold() : null;
     }

@@ -126,7 +126,7 @@ final class PullAttempt {
             file = new ResumableFile(partial);
             PrefixDigests known = partial.digests();
             if (known == null) {
-                if (item.occasion().isCatchingUp() && item.occasion() != Pull.Occasion.VIEW) {
+                if (item.occasion().isCatchingUp() && item.occasion() != Occasion.VIEW) {
                     partial.bypassCache();
                 }
                 offerToLaterMembers(partial);
@@ -419,7 +419,7 @@ final class PullAttempt {
 
     /** The result of an attempt that has ended. {@code members} is called only if a peer lacks the file. */
     Job.Result result(Supplier<Set<NodeId>> members) {
-        Set<NodeId> all = withoutFile.isEmpty() || item.hold() != null ? Set.of() : members.get();
+        Set<NodeId> all = withoutFile.isEmpty() || item.occasion() == Occasion.HOLD ? Set.of() : members.get();
         NodeId self = parts.config().selfNodeId();
         boolean isUnavailable = !all.isEmpty() && all.stream().allMatch(member -> withoutFile.contains(member) || member.equals(self));
         Job.Findings findings = new Job.Findings(

@@ -157,7 +157,7 @@ final class PullWorker {
 
     private boolean hasIntactCopy(Item item) {
         try {
-            return files.rehash(item.entry(), Objects.requireNonNull(item.hold()).hashedBytes::addAndGet);
+            return files.rehash(item.entry(), item.hashedBytes()::addAndGet);
         } catch (StorageException e) {
             parts.log().failure(LOG, "cannot verify this node's copy of {}, so it is fetched", item.entry().path(), e);
             return false;
@@ -266,7 +266,7 @@ final class PullWorker {
 
     /** Reports the results. A kept file that a member has requested is promised first, so that nothing collects it before the next request. */
     private void report(List<Result> results) {
-        Predicate<Result> isToHold = result -> result.verdict() == Verdict.KEPT && result.item().hold() != null;
+        Predicate<Result> isToHold = result -> result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
         List<FileEntry> toHold = results.stream().filter(isToHold).map(result -> result.item().entry()).toList();
         Iterator<@Nullable HoldAnswer> promises = promise(parts, toHold, false).iterator();
         if (!results.isEmpty()) {

@@ -317,7 +317,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (!wants(entry)) {
             return false;
         }
-        owner.post(() -> pulls.offer(entry, Pull.Occasion.DOUBT));
+        owner.post(() -> pulls.offer(entry, Occasion.DOUBT));
         return true;
     }
 

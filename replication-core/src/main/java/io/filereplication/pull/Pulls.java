@@ -7,7 +7,6 @@ import io.filereplication.pull.Job.Purpose;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.pull.Pull.AwaitsRetry;
 import io.filereplication.pull.Pull.Missing;
-import io.filereplication.pull.Pull.Occasion;
 import io.filereplication.pull.Pull.Queued;
 import io.filereplication.pull.Pull.Running;
 import io.filereplication.pull.Pull.Stage;
@@ -23,7 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -357,9 +356,9 @@ final class Pulls {
             if (pull.state instanceof Queued queued) {
                 Hold hold = queued.hold();
                 Job.Item item = hold == null
-                        ? new Job.Item(pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, null, new AtomicBoolean())
-                        : new Job.Item(hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold, new AtomicBoolean());
-                become(pull, new Running(purpose, item, members.changes()), "a worker is free");
+                        ? new Job.Item(pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, new AtomicLong())
+                        : new Job.Item(hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.hashedBytes);
+                become(pull, new Running(purpose, item, hold, members.changes()), "a worker is free");
                 items.add(item);
             }
         }
@@ -396,7 +395,7 @@ final class Pulls {
             return; // superseded
         }
         Running running = (Running) pull.state;
-        Hold hold = result.item().hold();
+        Hold hold = running.hold();
         String reason = result.reason();
         if (hold != null) {
             hold.outcome = new Hold.Outcome(result.verdict(), result.promise(), parts.nanoTime());
@@ -705,7 +704,7 @@ final class Pulls {
     }
 
     private void end(Pull pull, String reason) {
-        if (pull.state instanceof Running running && running.item().hold() == null) {
+        if (pull.state instanceof Running running && running.hold() == null) {
             running.item().isCancelled().set(true);
         }
         become(pull, Stage.ENDED, reason);

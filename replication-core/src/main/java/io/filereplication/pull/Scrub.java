@@ -157,7 +157,7 @@ final class Scrub {
             if (!wanted) {
                 owner.post(() -> removals.add(entry.path()));
             } else {
-                owner.post(() -> pulls.offer(entry, Pull.Occasion.DAMAGE));
+                owner.post(() -> pulls.offer(entry, Occasion.DAMAGE));
             }
         }
     }

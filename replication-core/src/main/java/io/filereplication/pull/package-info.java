@@ -1,25 +1,22 @@
 /**
  * The puller replicates each registered file to this node's disk and publishes it. It retries until that succeeds.
  *
- * <p><b>Place in the flow:</b> the puller listens to the manifest, gets bytes from {@code fetch} and passes them to {@code store}. {@link
- * io.filereplication.pull.Puller} is the entry point. It creates the parts, and no part refers back to it. A file moves in one direction,
- * as a {@code Pull}:
+ * <p><b>Begin with {@code Pulls}</b>, the state machine that has the whole way of a file. {@code PullWorker} and {@code PullAttempt} get the bytes
+ * from {@code fetch} and pass them to {@code store}, and {@code PublishWorker} has the store rename them.
  *
  * <pre>
- *   Reconciler -> PullQueue -> PullWorker -> PublishQueue
- *   queues        waits        fetches       publishes
+ *   any thread       Puller, HoldRequests, PinnedFiles           post events
+ *   the Owner        Pulls (Pull, PullQueue), Removals,          change state, and never block
+ *                    ScanSchedule, CatchUpScan, Readiness
+ *   workers          PullWorker (PullAttempt, Relaying),         get a value, do I/O, post a value back
+ *                    PublishWorker, ScanPass, Scrub
  * </pre>
  *
- * <p>{@code PendingChanges} decides which files appear together. {@code CatchUpScan} decides when a {@code ScanPass} compares the manifest
- * with the disk. {@code Removals} and {@code Scrub} work in the background. {@code Readiness} tracks whether this node has caught up.
- * {@code EarlyFetch} makes this node a holder. {@code PinnedFiles} fetches and keeps the versions of a view.
- *
- * <p><b>Threads:</b> the apply thread, the timer and callbacks only change memory and request work. All I/O runs in tasks of the {@link
- * io.filereplication.time.Scheduler}. Only {@code PullQueue} calls other parts under its lock. No lock is held across I/O or a callback of
- * the application.
+ * <p>Only state that another thread needs at once lies outside the owner: {@code PendingChanges}, which decides which files appear together,
+ * {@code Pins}, {@code LocalWaiters} and the counters.
  *
  * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan rediscovers everything that was dropped from
- * memory. The manifest is checked again before a single file is published or removed. For paths that change together, {@code
+ * memory. The store checks the manifest again before it publishes or removes a single file. For paths that change together, {@code
  * PendingChanges} decides.
  */
 @NullMarked

@@ -36,8 +36,9 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>{@link #forget} leads from each state to {@code Idle}. A {@link #need} for a newer snapshot than the chosen one leads back to {@code
- * Requesting}. Files that have arrived count for each later attempt. Each request renews a {@link Lease}, so that the members retain the
- * chosen snapshot and their logs after it.
+ * Requesting}; a running choice ends first. If a member dies, the {@link Attempt} continues with the next one, and fails when none is left. Files that
+ * have arrived count for each later attempt. Each request renews a {@link Lease} of 30 s, so that the members retain the chosen snapshot and their
+ * logs after it. A lease that is not renewed expires.
  *
  * <p>Thread-safe, and no method blocks. One serial executor, the <i>owner</i>, runs all transitions. A second one runs the blocking jobs, so a
  * job begins only when the one before, which may be cancelled, has stopped writing to the store.
@@ -61,6 +62,7 @@ public final class SnapshotDownload {
 
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(500), Duration.ofSeconds(10));
 
+    /** Compare states by identity: each object is one visit of that state, so a late timer or job of an earlier visit has no effect. */
     private sealed interface State {}
 
     /** No snapshot is needed. */
@@ -342,6 +344,7 @@ public final class SnapshotDownload {
         if (!isChosenUseful) {
             chosen = null;
         }
+        // A request and a choice read leastIndex when they end. The other states begin again, unless their snapshot is new enough.
         boolean isUnaffected = (state instanceof Fetching || state instanceof Ready)
                 ? isChosenUseful
                 : state instanceof Requesting || state instanceof Choosing;
@@ -509,6 +512,7 @@ public final class SnapshotDownload {
         return scheduler.nanoTime() - wantedNanos < INTEREST_TIMEOUT.toNanos();
     }
 
+    /** Notes {@code counter}, the received bytes or the applied index, and returns true if it has not changed for too long. */
     private boolean isStuck(long counter) {
         if (counter != advance.counter()) {
             advance = new Advance(counter, scheduler.nanoTime());
