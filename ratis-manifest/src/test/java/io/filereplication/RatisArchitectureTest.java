@@ -158,6 +158,18 @@ class RatisArchitectureTest {
                 .check(CLASSES);
     }
 
+    /** The list of a backup only reads with Gson. */
+    @Test
+    void onlyJsonWritesJson() {
+        noClasses()
+                .that()
+                .haveNameNotMatching(".*\\.(Json|BackupList)(\\$.*)?")
+                .should()
+                .dependOnClassesThat()
+                .resideInAPackage("..gson..")
+                .check(CLASSES);
+    }
+
     @Test
     void onlyTreesDeletesATree() {
         noClasses()

@@ -23,7 +23,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -215,21 +214,16 @@ public final class BackupCommand extends ControlCommand {
                                     ? ""
                                     : " It has the node's published files, which may be of different log indexes."));
         }
-        if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("directory", backups.resolve(name).toString());
-            json.put("files", files);
-            json.put("bytes", bytes);
-            json.put("copied_bytes", copied);
-            json.put("prefix", prefix());
-            view.addTo(json);
-            json.put("may_be_behind", local);
-            streams.out().println(Json.text(json));
-        } else {
-            streams.out()
-                    .println(backups.resolve(name) + " has " + files + (files == 1 ? " file" : " files") + " of "
-                            + Amounts.size(bytes) + ", " + Amounts.size(copied) + " of them copied" + view.text());
-        }
+        Json json = Json.of("directory", backups.resolve(name).toString())
+                .put("files", files)
+                .put("bytes", bytes)
+                .put("copied_bytes", copied)
+                .put("prefix", prefix());
+        view.addTo(json).put("may_be_behind", local);
+        report(
+                json,
+                backups.resolve(name) + " has " + Amounts.files(files) + " of " + Amounts.size(bytes) + ", "
+                        + Amounts.size(copied) + " of them copied" + view.text());
         streams.requireWritten();
         return backups.resolve(name);
     }

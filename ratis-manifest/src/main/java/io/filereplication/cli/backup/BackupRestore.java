@@ -247,7 +247,7 @@ final class BackupRestore {
         if (doubt != null) {
             throw new CommandFailure(
                     ExitCode.REFUSED,
-                    "This would delete " + StoredBackups.count(others) + ", but " + doubt
+                    "This would delete " + Amounts.files(others) + ", but " + doubt
                             + ". Nothing was done: name another backup, leave out --delete, or add --force");
         }
     }
@@ -258,7 +258,7 @@ final class BackupRestore {
             return "the backup is empty";
         }
         if (backup.excluded() > 0) {
-            return "the node has left " + StoredBackups.count(backup.excluded()) + " out of the backup";
+            return "the node has left " + Amounts.files(backup.excluded()) + " out of the backup";
         }
         if (!backup.hasEveryFile()) {
             return "the backup may lack files, because --local or an older build has written it";
@@ -272,7 +272,7 @@ final class BackupRestore {
     private void summarize() throws CommandFailure {
         if (others > 0 && (!options.delete() || lost > 0)) {
             streams.err()
-                    .println(StoredBackups.count(others) + " that the backup does not have "
+                    .println(Amounts.files(others) + " that the backup does not have "
                             + (others == 1 ? "stays" : "stay")
                             + (options.delete() ? ", because the backup is damaged" : ": --delete deletes such files"));
         }
@@ -286,7 +286,7 @@ final class BackupRestore {
         }
         if (options.dryRun()) {
             streams.err()
-                    .println("Nothing was done. " + StoredBackups.count(restored) + " would be restored, and "
+                    .println("Nothing was done. " + Amounts.files(restored) + " would be restored, and "
                             + (options.delete() && lost == 0 ? others : 0) + " deleted");
             streams.requireWritten();
         }

@@ -218,7 +218,7 @@ final class KeptRestore {
         }
         if (replacedStay > 0) {
             streams.err()
-                    .println(StoredBackups.count(replacedStay)
+                    .println(Amounts.files(replacedStay)
                             + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
                             + ": --replace takes that version");
         }

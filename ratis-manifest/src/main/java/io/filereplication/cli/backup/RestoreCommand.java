@@ -5,7 +5,6 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.node.backup.Backup;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -19,9 +18,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -149,10 +146,7 @@ public final class RestoreCommand extends ControlCommand {
 
     /** Prints a step of a dry run. {@code action} completes "would be". */
     void printPlan(FilePath path, String action) {
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("path", path.value());
-        json.put("would_be", action);
-        streams.out().println(output.json ? Json.text(json) : path + " would be " + action);
+        report(Json.of("path", path.value()).put("would_be", action), path + " would be " + action);
     }
 
     private int list(String prefix) throws CommandFailure {
@@ -187,10 +181,10 @@ public final class RestoreCommand extends ControlCommand {
             FileEntry entry = each.entry();
             boolean isReplaced = each.present() != null;
             if (output.json) {
-                Map<String, Object> json = Backup.json(entry);
-                json.put("deleted_at", each.at().toString());
-                json.put("registered", isReplaced);
-                streams.out().println(Json.text(json));
+                streams.out()
+                        .println(Json.of(entry)
+                                .put("deleted_at", each.at().toString())
+                                .put("registered", isReplaced));
             } else {
                 String which = isReplaced || ofPath.size() > 1
                         ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")

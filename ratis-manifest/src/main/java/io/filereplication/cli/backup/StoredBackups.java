@@ -20,9 +20,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -45,14 +43,10 @@ final class StoredBackups {
 
     /** For example "3 files of 1.5 MiB below 'sales/', 2h 5m old". */
     static String describe(Backup backup, Instant now) {
-        return count(backup.files()) + " of " + Amounts.size(backup.bytes())
+        return Amounts.files(backup.files()) + " of " + Amounts.size(backup.bytes())
                 + (backup.prefix().isEmpty() ? "" : " below '" + Paths.printable(backup.prefix()) + "'")
                 + (backup.excluded() > 0 ? ", without " + backup.excluded() + " that the node left out" : "")
                 + ", " + age(backup, now);
-    }
-
-    static String count(long files) {
-        return files + (files == 1 ? " file" : " files");
     }
 
     private static String age(Backup backup, Instant now) {
@@ -129,16 +123,15 @@ final class StoredBackups {
     }
 
     private void check(Backup backup, BackupCheck check) throws IOException {
-        Map<String, Object> json = json(backup);
+        Json json = json(backup);
         String result;
         try {
             long faults = check.check(backup, (entry, found) -> print(backup, entry, found));
             hasFault |= faults > 0;
-            json.put("intact", faults == 0);
-            json.put("faulty_files", faults);
+            json.put("intact", faults == 0).put("faulty_files", faults);
             result = faults == 0
                     ? " is intact: " + describe(backup, Instant.now())
-                    : " is damaged: " + faults + " of " + count(backup.files()) + " cannot be restored";
+                    : " is damaged: " + faults + " of " + Amounts.files(backup.files()) + " cannot be restored";
         } catch (CommandFailure e) {
             fault(e);
             json.put("intact", false);
@@ -148,10 +141,9 @@ final class StoredBackups {
     }
 
     private void print(Backup backup, FileEntry entry, BackupCheck.Found found) {
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("directory", backup.directory().toString());
-        json.put("path", entry.path().value());
-        json.put("outcome", found.toString());
+        Json json = Json.of("directory", backup.directory().toString())
+                .put("path", entry.path().value())
+                .put("outcome", found.toString());
         print(json, entry.path() + " is " + found + " in " + backup.directory());
     }
 
@@ -175,9 +167,9 @@ final class StoredBackups {
         Pruning.Report report = new Pruning.Report() {
             @Override
             public void deleted(Backup backup) {
-                Map<String, Object> json = json(backup);
-                json.put("pruned", !isDryRun);
-                print(json, backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
+                print(
+                        json(backup).put("pruned", !isDryRun),
+                        backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
             }
 
             @Override
@@ -198,25 +190,19 @@ final class StoredBackups {
         return end();
     }
 
-    private static Map<String, Object> json(Backup backup) {
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("directory", backup.directory().toString());
-        json.put("time", Objects.toString(backup.time(), null));
-        json.put("files", backup.files());
-        json.put("bytes", backup.bytes());
-        json.put("prefix", backup.prefix());
-        if (backup.logIndex() >= 0) {
-            json.put("log_index", backup.logIndex());
-        }
-        if (backup.excluded() >= 0) {
-            json.put("excluded", backup.excluded());
-        }
-        json.put("history", backup.history());
-        return json;
+    private static Json json(Backup backup) {
+        return Json.of("directory", backup.directory().toString())
+                .put("time", Objects.toString(backup.time(), null))
+                .put("files", backup.files())
+                .put("bytes", backup.bytes())
+                .put("prefix", backup.prefix())
+                .putIf(backup.logIndex() >= 0, "log_index", backup.logIndex())
+                .putIf(backup.excluded() >= 0, "excluded", backup.excluded())
+                .put("history", backup.history());
     }
 
-    private void print(Map<String, Object> json, String sentence) {
-        streams.out().println(output.json ? Json.text(json) : sentence);
+    private void print(Json json, String sentence) {
+        streams.out().println(output.json ? json.toString() : sentence);
     }
 
     private int end() throws CommandFailure {

@@ -10,11 +10,11 @@ import io.filereplication.cli.session.Spool;
 import io.filereplication.client.SourceFile;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.backup.Backup;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.Json;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.Offer;
 import io.filereplication.node.control.PathOutcome;
@@ -32,9 +32,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -272,7 +270,7 @@ public final class Commit {
                 .out()
                 .println(
                         command.output.json
-                                ? command.result(Backup.json(entry))
+                                ? command.result(Json.of(entry))
                                 : entry.path() + " is registered: " + Amounts.size(entry.sizeBytes()) + ", sha256 "
                                         + entry.sha256().hex());
     }
@@ -285,9 +283,8 @@ public final class Commit {
         String path = Paths.printable(name);
         boolean isRemoved = outcome == PathOutcome.REMOVED;
         if (command.output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", name.toStringUtf8());
-            json.put(isRemoved || outcome == PathOutcome.ABSENT ? "removed" : "restored", isRemoved);
+            Json json = Json.of("path", name.toStringUtf8())
+                    .put(isRemoved || outcome == PathOutcome.ABSENT ? "removed" : "restored", isRemoved);
             command.streams.out().println(command.result(json));
             return;
         }

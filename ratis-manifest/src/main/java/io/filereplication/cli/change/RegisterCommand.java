@@ -9,7 +9,6 @@ import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
 import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -54,16 +53,10 @@ public final class RegisterCommand extends ControlCommand {
     }
 
     private void print(FindingProto finding) {
-        if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", finding.getPath().toStringUtf8());
-            json.put("reason", finding.getOutcome());
-            streams.out().println(Json.text(json));
-        } else {
-            streams.out()
-                    .println(Paths.printable(finding.getPath()) + " is not registered: "
-                            + Paths.printable(finding.getOutcome()));
-        }
+        Json json = Json.of("path", finding.getPath().toStringUtf8()).put("reason", finding.getOutcome());
+        report(
+                json,
+                Paths.printable(finding.getPath()) + " is not registered: " + Paths.printable(finding.getOutcome()));
     }
 
     private String sentence(Map<String, Long> totals) {

@@ -15,10 +15,8 @@ import io.filereplication.node.control.proto.ControlProtocol.EmptiedTrashProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -117,14 +115,13 @@ public final class TrashCommand {
 
         private void print(EmptiedTrashProto member) {
             if (output.json) {
-                Map<String, Object> json = new LinkedHashMap<>();
-                json.put("member", member.getMember());
-                json.put("outcome", member.getOutcome().toLowerCase(Locale.ROOT));
-                json.put("files", member.getFiles());
-                json.put("size_bytes", member.getBytes());
-                json.put("remaining_files", member.getRemainingFiles());
-                json.put("reason", isComplete(member) ? null : member.getReason());
-                streams.out().println(Json.text(json));
+                Json json = Json.of("member", member.getMember())
+                        .put("outcome", member.getOutcome().toLowerCase(Locale.ROOT))
+                        .put("files", member.getFiles())
+                        .put("size_bytes", member.getBytes())
+                        .put("remaining_files", member.getRemainingFiles())
+                        .put("reason", isComplete(member) ? null : member.getReason());
+                streams.out().println(json);
                 return;
             }
             List<String> parts = new ArrayList<>();

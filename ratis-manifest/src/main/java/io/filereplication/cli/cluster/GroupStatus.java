@@ -74,7 +74,7 @@ public final class GroupStatus {
     }
 
     List<String> lines(boolean json) {
-        return json ? List.of(Json.text(json())) : text();
+        return json ? List.of(json().toString()) : text();
     }
 
     private List<String> text() {
@@ -152,109 +152,80 @@ public final class GroupStatus {
         return missing == 0 ? "0" : missing + " (" + Amounts.size(node.statistic("missing_bytes")) + ")";
     }
 
-    private Map<String, Object> json() {
-        List<Object> members = new ArrayList<>();
+    private Json json() {
+        List<Json> members = new ArrayList<>();
         group.nodes().forEach((id, node) -> members.add(json(node)));
         group.silent()
-                .forEach((id, reason) -> members.add(ordered(
-                        "id",
-                        id.value(),
-                        "answers",
-                        false,
-                        "reason",
-                        reason,
-                        "address",
-                        group.address(id).orElse(null),
-                        "problem_details",
-                        List.of(json(group.silence(id))))));
-        Map<String, Object> json =
-                ordered("committed_index", committedIndex(), "well", isHealthy(), "members", members);
-        json.put("group", name.isEmpty() ? null : name);
-        json.put("group_id", groupId.isEmpty() ? null : groupId);
-        json.put("writable", writes == null ? null : writes.goesOn());
-        json.put("spare_voters", writes == null ? null : writes.spareVoters());
-        return json;
+                .forEach((id, reason) -> members.add(Json.of("id", id.value())
+                        .put("answers", false)
+                        .put("reason", reason)
+                        .put("address", group.address(id).orElse(null))
+                        .put("problem_details", List.of(json(group.silence(id))))));
+        return Json.of("committed_index", committedIndex())
+                .put("well", isHealthy())
+                .put("members", members)
+                .put("group", name.isEmpty() ? null : name)
+                .put("group_id", groupId.isEmpty() ? null : groupId)
+                .put("writable", writes == null ? null : writes.goesOn())
+                .put("spare_voters", writes == null ? null : writes.spareVoters());
     }
 
-    private Map<String, Object> json(NodeStatus node) {
-        Map<String, Object> json = ordered("id", node.id().value(), "answers", true);
-        json.put("role", node.role().name().toLowerCase(Locale.ROOT));
-        json.put("leader", node.leader() == null ? null : node.leader().value());
-        json.put("term", node.term());
-        json.put("committed_index", node.committedIndex());
-        json.put("applied_index", node.appliedIndex());
-        json.put("lag", group.lag(node));
-        json.put("files", node.files());
-        json.put("bytes", node.bytes());
-        json.put("fully_caught_up", node.fullyCaughtUp());
-        json.put("catch_up_completed", node.catchUpCompleted());
-        json.put("caught_up_index", node.caughtUpIndex());
-        json.put(
-                "peers",
-                node.members().stream()
-                        .map(member -> ordered(
-                                "id", member.id().value(),
-                                "address", member.address(),
-                                "data_stream_address", member.dataStreamAddress(),
-                                "listener", member.isListener()))
-                        .toList());
-        json.put("problems", problems(node).map(Problem::sentence).toList());
-        json.put(
-                "problem_details",
-                Stream.concat(problems(node), group.late(node).stream())
-                        .map(GroupStatus::json)
-                        .toList());
-        json.put(
-                "failures",
-                node.failures().stream()
-                        .map(failure -> ordered(
-                                "path", failure.version().path().value(),
-                                "version", failure.version().contentLsn().toString(),
-                                "attempts", failure.attempts(),
-                                "reason", failure.reason()))
-                        .toList());
-        json.put(
-                "transfers",
-                transfers(node).stream()
-                        .map(transfer -> ordered(
-                                "path", transfer.path().value(),
-                                "size", transfer.sizeBytes(),
-                                "received", transfer.receivedBytes(),
-                                "from", sources(transfer)))
-                        .toList());
-        json.put("statistics", node.statistics());
-        json.put("address", group.address(node.id()).orElse(null));
-        json.put("trash", json(node.trash()));
-        return json;
+    private Json json(NodeStatus node) {
+        Stream<Json> peers = node.members().stream()
+                .map(member -> Json.of("id", member.id().value())
+                        .put("address", member.address())
+                        .put("data_stream_address", member.dataStreamAddress())
+                        .put("listener", member.isListener()));
+        Stream<Json> details =
+                Stream.concat(problems(node), group.late(node).stream()).map(GroupStatus::json);
+        Stream<Json> failures = node.failures().stream()
+                .map(failure -> Json.of("path", failure.version().path().value())
+                        .put("version", failure.version().contentLsn().toString())
+                        .put("attempts", failure.attempts())
+                        .put("reason", failure.reason()));
+        Stream<Json> transfers = transfers(node).stream()
+                .map(transfer -> Json.of("path", transfer.path().value())
+                        .put("size", transfer.sizeBytes())
+                        .put("received", transfer.receivedBytes())
+                        .put("from", sources(transfer)));
+        return Json.of("id", node.id().value())
+                .put("answers", true)
+                .put("role", node.role().name().toLowerCase(Locale.ROOT))
+                .put("leader", node.leader() == null ? null : node.leader().value())
+                .put("term", node.term())
+                .put("committed_index", node.committedIndex())
+                .put("applied_index", node.appliedIndex())
+                .put("lag", group.lag(node))
+                .put("files", node.files())
+                .put("bytes", node.bytes())
+                .put("fully_caught_up", node.fullyCaughtUp())
+                .put("catch_up_completed", node.catchUpCompleted())
+                .put("caught_up_index", node.caughtUpIndex())
+                .put("peers", peers.toList())
+                .put("problems", problems(node).map(Problem::sentence).toList())
+                .put("problem_details", details.toList())
+                .put("failures", failures.toList())
+                .put("transfers", transfers.toList())
+                .put("statistics", node.statistics())
+                .put("address", group.address(node.id()).orElse(null))
+                .put("trash", json(node.trash()));
     }
 
-    private static Map<String, Object> json(Problem problem) {
-        return ordered(
-                "code",
-                        problem.code() == Problem.Code.UNKNOWN
-                                ? null
-                                : problem.code().id(),
-                "facts", problem.facts(),
-                "sentence", problem.sentence(),
-                "runbook", problem.code().section());
+    private static Json json(Problem problem) {
+        Problem.Code code = problem.code();
+        return Json.of("code", code == Problem.Code.UNKNOWN ? null : code.id())
+                .put("facts", problem.facts())
+                .put("sentence", problem.sentence())
+                .put("runbook", code.section());
     }
 
-    public static @Nullable Map<String, Object> json(NodeStatus.@Nullable Trash trash) {
+    public static @Nullable Json json(NodeStatus.@Nullable Trash trash) {
         return trash == null
                 ? null
-                : ordered(
-                        "files", trash.files(),
-                        "size_bytes", trash.bytes(),
-                        "oldest_age_ms", trash.oldestAgeMillis(),
-                        "max_bytes", trash.maxBytes(),
-                        "early_files", trash.earlyFiles());
-    }
-
-    private static Map<String, Object> ordered(@Nullable Object... namesAndValues) {
-        Map<String, Object> map = new LinkedHashMap<>();
-        for (int i = 0; i < namesAndValues.length; i += 2) {
-            map.put(String.valueOf(namesAndValues[i]), namesAndValues[i + 1]);
-        }
-        return map;
+                : Json.of("files", trash.files())
+                        .put("size_bytes", trash.bytes())
+                        .put("oldest_age_ms", trash.oldestAgeMillis())
+                        .put("max_bytes", trash.maxBytes())
+                        .put("early_files", trash.earlyFiles());
     }
 }

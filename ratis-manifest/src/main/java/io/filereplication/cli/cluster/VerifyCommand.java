@@ -15,7 +15,6 @@ import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
 import io.filereplication.status.NodeStatus;
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -101,14 +100,8 @@ public final class VerifyCommand extends ControlCommand {
     }
 
     private void print(FindingProto finding) {
-        if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", finding.getPath().toStringUtf8());
-            json.put("outcome", finding.getOutcome());
-            streams.out().println(Json.text(json));
-        } else {
-            streams.out().println(Paths.printable(finding.getPath()) + ": " + finding.getOutcome());
-        }
+        Json json = Json.of("path", finding.getPath().toStringUtf8()).put("outcome", finding.getOutcome());
+        report(json, Paths.printable(finding.getPath()) + ": " + finding.getOutcome());
     }
 
     private static String sentence(Map<String, Long> totals) {

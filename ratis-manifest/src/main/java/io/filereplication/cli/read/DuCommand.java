@@ -14,8 +14,6 @@ import io.filereplication.node.control.Json;
 import io.filereplication.status.NodeStatus;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -113,23 +111,17 @@ public final class DuCommand extends ControlCommand {
     }
 
     private void print(Sum sum) {
-        if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", sum.path);
-            json.put("files", sum.files);
-            json.put("size_bytes", sum.bytes);
-            if (sum.path.isEmpty()) {
-                json.put("trash", GroupStatus.json(trash));
-            }
-            streams.out().println(Json.text(json));
-        } else {
-            streams.out()
-                    .println(String.format(
-                            "%10s  %9s %-5s  %s",
-                            Amounts.size(sum.bytes),
-                            sum.files,
-                            sum.files == 1 ? "file" : "files",
-                            sum.path.isEmpty() ? "." : sum.path));
-        }
+        Json json = Json.of("path", sum.path)
+                .put("files", sum.files)
+                .put("size_bytes", sum.bytes)
+                .putIf(sum.path.isEmpty(), "trash", GroupStatus.json(trash));
+        report(
+                json,
+                String.format(
+                        "%10s  %9s %-5s  %s",
+                        Amounts.size(sum.bytes),
+                        sum.files,
+                        sum.files == 1 ? "file" : "files",
+                        sum.path.isEmpty() ? "." : sum.path));
     }
 }

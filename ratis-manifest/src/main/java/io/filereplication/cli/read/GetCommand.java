@@ -20,8 +20,6 @@ import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -185,12 +183,11 @@ public final class GetCommand extends ControlCommand {
 
     private void print(FilePath wanted, Path to, ContentProto content) {
         if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", wanted.value());
-            json.put("target", to.toString());
-            json.put("size_bytes", content.getSizeBytes());
-            json.put("sha256", Sha256.of(content.getSha256().toByteArray()).hex());
-            streams.out().println(Json.text(json));
+            Json json = Json.of("path", wanted.value())
+                    .put("target", to.toString())
+                    .put("size_bytes", content.getSizeBytes())
+                    .put("sha256", Sha256.of(content.getSha256().toByteArray()).hex());
+            streams.out().println(json);
         } else if (!output.quiet) {
             streams.out().println(wanted + " is in " + to + ": " + Amounts.size(content.getSizeBytes()));
         }

@@ -6,7 +6,6 @@ import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.backup.Backup;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -115,7 +114,7 @@ public final class LsCommand extends ControlCommand {
         for (FileEntry entry : page) {
             lines.append(
                             output.json
-                                    ? Json.text(Backup.json(entry))
+                                    ? Json.of(entry)
                                     : String.format(
                                             "%10s  %s  %s",
                                             Amounts.size(entry.sizeBytes()), entry.createdAt(), entry.path()))

@@ -8,7 +8,6 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.console.Table;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
-import io.filereplication.node.backup.Backup;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -20,9 +19,7 @@ import io.filereplication.status.FileStatus;
 import io.filereplication.status.StatusMessages;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -84,11 +81,9 @@ public final class StatCommand extends ControlCommand {
 
     private void print(FileEntry entry, List<MemberProto> members) {
         if (output.json) {
-            Map<String, Object> json = Backup.json(entry);
-            json.put(
-                    "members",
-                    members.stream().map(member -> json(entry, member)).toList());
-            streams.out().println(Json.text(json));
+            List<Json> holders =
+                    members.stream().map(member -> json(entry, member)).toList();
+            streams.out().println(Json.of(entry).put("members", holders));
             return;
         }
         Table table = new Table()
@@ -103,21 +98,16 @@ public final class StatCommand extends ControlCommand {
         table.lines().forEach(streams.out()::println);
     }
 
-    private static Map<String, Object> json(FileEntry entry, MemberProto member) {
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("id", member.getId());
-        if (member.hasStatus()) {
-            FileStatus status = StatusMessages.decodeFile(member.getStatus());
-            json.put("answers", true);
-            json.put("holds", status.holds(entry.contentLsn()));
-            json.put("held_version", text(status.held()));
-            json.put("registered_version", text(status.registered()));
-            json.put("applied_index", status.appliedIndex());
-        } else {
-            json.put("answers", false);
-            json.put("reason", member.getReason());
+    private static Json json(FileEntry entry, MemberProto member) {
+        Json json = Json.of("id", member.getId()).put("answers", member.hasStatus());
+        if (!member.hasStatus()) {
+            return json.put("reason", member.getReason());
         }
-        return json;
+        FileStatus status = StatusMessages.decodeFile(member.getStatus());
+        return json.put("holds", status.holds(entry.contentLsn()))
+                .put("held_version", text(status.held()))
+                .put("registered_version", text(status.registered()))
+                .put("applied_index", status.appliedIndex());
     }
 
     private static @Nullable String text(@Nullable Lsn lsn) {

@@ -22,7 +22,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -229,10 +228,7 @@ final class TreeDownload {
     private void fail(FileEntry entry, String reason) {
         failed++;
         if (command.output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("path", entry.path().value());
-            json.put("reason", reason);
-            command.streams.out().println(Json.text(json));
+            command.streams.out().println(Json.of("path", entry.path().value()).put("reason", reason));
         } else {
             command.streams.err().println(entry.path() + " is not copied: " + reason);
         }
@@ -241,22 +237,20 @@ final class TreeDownload {
     private void print(ViewTotals view, long others) throws CommandFailure {
         long files = copied + unchanged;
         if (command.output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("directory", target().toString());
-            json.put("files", files);
-            json.put("copied", copied);
-            json.put("copied_bytes", copiedBytes);
-            json.put("unchanged", unchanged);
-            json.put("failed", failed);
-            json.put("other_files", others);
-            view.addTo(json);
-            command.streams.out().println(Json.text(json));
+            Json json = Json.of("directory", target().toString())
+                    .put("files", files)
+                    .put("copied", copied)
+                    .put("copied_bytes", copiedBytes)
+                    .put("unchanged", unchanged)
+                    .put("failed", failed)
+                    .put("other_files", others);
+            command.streams.out().println(view.addTo(json));
             return;
         }
         if (!command.output.quiet || view.excluded() > 0) {
             command.streams
                     .out()
-                    .println(directory + " has " + files + (files == 1 ? " file" : " files") + view.text() + ": "
+                    .println(directory + " has " + Amounts.files(files) + view.text() + ": "
                             + copied
                             + " copied (" + Amounts.size(copiedBytes) + "), " + unchanged + " unchanged"
                             + (failed > 0 ? "; " + failed + " failed" : ""));

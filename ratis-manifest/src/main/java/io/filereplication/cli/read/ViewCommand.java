@@ -5,6 +5,7 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.client.ViewLoop;
 import io.filereplication.client.ViewLoop.Made;
+import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -15,7 +16,6 @@ import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -149,17 +149,11 @@ public final class ViewCommand extends ControlCommand {
 
     private void print(Path view, Map<String, Long> made) throws CommandFailure {
         long files = made.getOrDefault("files", 0L);
-        if (output.json) {
-            Map<String, Object> json = new LinkedHashMap<>();
-            json.put("directory", view.toString());
-            json.put("files", files);
-            ViewTotals.of(made).addTo(json);
-            streams.out().println(Json.text(json));
-        } else {
-            streams.out()
-                    .println(view + " shows " + files + (files == 1 ? " file" : " files")
-                            + ViewTotals.of(made).text());
-        }
+        Json json =
+                ViewTotals.of(made).addTo(Json.of("directory", view.toString()).put("files", files));
+        report(
+                json,
+                view + " shows " + Amounts.files(files) + ViewTotals.of(made).text());
         streams.requireWritten();
     }
 

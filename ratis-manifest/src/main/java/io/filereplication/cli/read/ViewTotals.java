@@ -1,5 +1,6 @@
 package io.filereplication.cli.read;
 
+import io.filereplication.node.control.Json;
 import java.util.Map;
 
 /**
@@ -17,11 +18,8 @@ public record ViewTotals(long logIndex, long excluded) {
         return logIndex >= 0;
     }
 
-    public void addTo(Map<String, Object> json) {
-        if (hasIndex()) {
-            json.put("log_index", logIndex);
-        }
-        json.put("excluded", excluded);
+    public Json addTo(Json json) {
+        return json.putIf(hasIndex(), "log_index", logIndex).put("excluded", excluded);
     }
 
     /** The end of a sentence, such as ", at log index 12". */

@@ -17,10 +17,7 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import java.util.concurrent.Callable;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -61,7 +58,7 @@ public final class RecoverCommand implements Callable<Integer> {
         String id = settings.self().getId().toString();
         RecoveryReport report = recover(settings);
         if (output.json) {
-            streams.out().println(Json.text(json(id, report)));
+            streams.out().println(json(id, report));
         } else {
             print(id, report);
         }
@@ -86,22 +83,20 @@ public final class RecoverCommand implements Callable<Integer> {
         }
     }
 
-    private static Map<String, @Nullable Object> json(String id, RecoveryReport report) {
-        Map<String, @Nullable Object> json = new LinkedHashMap<>();
-        json.put("node", id);
-        json.put("history", report.history());
-        json.put("last_term", report.lastTerm());
-        json.put("last_index", report.lastIndex());
-        json.put("commit_index", report.commitIndex());
-        json.put("members", report.members());
-        json.put("files", report.files());
-        json.put("bytes", report.bytes());
-        json.put("missing_files", report.missingFiles());
-        json.put("missing", report.missing().stream().map(FilePath::value).toList());
-        json.put("warnings", report.warnings());
-        json.put("recovered", report.oldLog().isPresent());
-        json.put("old_log", report.oldLog().map(Path::toString).orElse(null));
-        return json;
+    private static Json json(String id, RecoveryReport report) {
+        return Json.of("node", id)
+                .put("history", report.history())
+                .put("last_term", report.lastTerm())
+                .put("last_index", report.lastIndex())
+                .put("commit_index", report.commitIndex())
+                .put("members", report.members())
+                .put("files", report.files())
+                .put("bytes", report.bytes())
+                .put("missing_files", report.missingFiles())
+                .put("missing", report.missing().stream().map(FilePath::value).toList())
+                .put("warnings", report.warnings())
+                .put("recovered", report.oldLog().isPresent())
+                .put("old_log", report.oldLog().map(Path::toString).orElse(null));
     }
 
     private void print(String id, RecoveryReport report) {

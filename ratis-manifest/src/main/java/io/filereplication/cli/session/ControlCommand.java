@@ -33,12 +33,14 @@ public abstract class ControlCommand implements Callable<Integer> {
         this.streams = streams;
     }
 
-    /** Formats the result of a change as JSON, and marks it if the command cannot be undone completely. */
-    public final String result(Map<String, Object> json) {
-        if (!isUndoable) {
-            json.put("undoable", false);
-        }
-        return Json.text(json);
+    /** Prints one result: {@code json} for scripts, or {@code sentence} for people. */
+    public final void report(Json json, String sentence) {
+        streams.out().println(output.json ? json.toString() : sentence);
+    }
+
+    /** Marks the result of a change if the command cannot be undone completely. */
+    public final Json result(Json json) {
+        return json.putIf(!isUndoable, "undoable", false);
     }
 
     /**
@@ -61,7 +63,7 @@ public abstract class ControlCommand implements Callable<Integer> {
             });
             progress.close();
             Map<String, Long> totals = new TreeMap<>(done.getTotalsMap());
-            streams.out().println(output.json ? Json.text(totals) : sentence.apply(totals));
+            report(new Json().putAll(totals), sentence.apply(totals));
             return done.getCode();
         }
     }

@@ -15,9 +15,6 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.StringJoiner;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -142,29 +139,28 @@ public final class SyncCommand extends ControlCommand {
                 case UNCHANGED, AGAIN -> "";
             };
             if (!action.isEmpty()) {
-                Map<String, Object> json = new LinkedHashMap<>();
-                json.put("path", step.path().value());
-                json.put("action", action);
-                streams.out().println(output.json ? Json.text(json) : "%-8s %s".formatted(action, step.path()));
+                report(
+                        Json.of("path", step.path().value()).put("action", action),
+                        "%-8s %s".formatted(action, step.path()));
             }
         }
     }
 
     private void printSummary(TreeChange change) {
-        Map<String, Object> totals = new LinkedHashMap<>();
-        totals.put("new", change.count(Action.NEW));
-        totals.put("changed", change.count(Action.CHANGED));
-        totals.put("unchanged", change.count(Action.UNCHANGED, Action.AGAIN));
-        totals.put("deleted", change.count(Action.DELETED, Action.IN_THE_WAY));
-        if (output.json) {
-            totals.put("stay", change.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN));
-            totals.put("hashed", change.hashedFiles());
-            totals.put("dry_run", isDryRun);
-            streams.out().println(result(totals));
-            return;
-        }
-        StringJoiner sentence = new StringJoiner(", ", "", isDryRun ? " (dry run: nothing was done)" : "");
-        totals.forEach((name, count) -> sentence.add(count + " " + name));
-        streams.out().println(sentence.toString());
+        long added = change.count(Action.NEW);
+        long changed = change.count(Action.CHANGED);
+        long unchanged = change.count(Action.UNCHANGED, Action.AGAIN);
+        long deleted = change.count(Action.DELETED, Action.IN_THE_WAY);
+        Json json = Json.of("new", added)
+                .put("changed", changed)
+                .put("unchanged", unchanged)
+                .put("deleted", deleted)
+                .put("stay", change.count(Action.STAYS, Action.PROTECTED, Action.UNSEEN))
+                .put("hashed", change.hashedFiles())
+                .put("dry_run", isDryRun);
+        report(
+                result(json),
+                added + " new, " + changed + " changed, " + unchanged + " unchanged, " + deleted + " deleted"
+                        + (isDryRun ? " (dry run: nothing was done)" : ""));
     }
 }

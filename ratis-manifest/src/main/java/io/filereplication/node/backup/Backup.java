@@ -6,8 +6,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -54,19 +52,5 @@ public record Backup(
     /** Begins to read the entries. The caller closes the result. */
     public BackupList entries() throws IOException, CommandFailure {
         return BackupList.open(directory);
-    }
-
-    /** Returns the fields of an entry, as {@code --json} prints them. */
-    public static Map<String, Object> json(FileEntry entry) {
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("path", entry.path().value());
-        json.put("size_bytes", entry.sizeBytes());
-        json.put("sha256", entry.sha256().hex());
-        json.put("origin", entry.originNodeId().value());
-        json.put("created_at", entry.createdAt().toString());
-        json.put("attributes", entry.attributes().asMap());
-        json.put("version", entry.contentLsn().toString());
-        json.put("lsn", entry.lsn().toString());
-        return json;
     }
 }

@@ -25,7 +25,6 @@ import java.security.DigestOutputStream;
 import java.security.MessageDigest;
 import java.time.DateTimeException;
 import java.time.Instant;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.TreeMap;
 import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
@@ -100,24 +99,19 @@ public final class BackupList implements AutoCloseable {
     /** Writes the list into the directory of {@code backup}. The bytes are durable on return, the names are not. */
     public static void write(Backup backup, Iterable<FileEntry> entries) throws IOException {
         Files.createDirectories(backup.directory().resolve(FilePath.RESERVED_SEGMENT));
-        Map<String, Object> head = new LinkedHashMap<>();
-        head.put("format", backup.prefix().isEmpty() ? FORMAT : FORMAT_WITH_PREFIX);
-        head.put("files", backup.files());
-        head.put("bytes", backup.bytes());
-        if (backup.logIndex() >= 0) {
-            head.put("log_index", backup.logIndex());
-        }
-        head.put("excluded", backup.excluded());
-        head.put("history", backup.history());
-        if (!backup.prefix().isEmpty()) {
-            head.put("prefix", backup.prefix());
-        }
+        Json head = Json.of("format", backup.prefix().isEmpty() ? FORMAT : FORMAT_WITH_PREFIX)
+                .put("files", backup.files())
+                .put("bytes", backup.bytes())
+                .putIf(backup.logIndex() >= 0, "log_index", backup.logIndex())
+                .put("excluded", backup.excluded())
+                .put("history", backup.history())
+                .putIf(!backup.prefix().isEmpty(), "prefix", backup.prefix());
         Path list = backup.directory().resolve(FILE);
         MessageDigest digest = Sha256.newDigest();
         try (OutputStream out = new BufferedOutputStream(new DigestOutputStream(Files.newOutputStream(list), digest))) {
             writeLine(head, out);
             for (FileEntry entry : entries) {
-                writeLine(Backup.json(entry), out);
+                writeLine(Json.of(entry), out);
             }
             out.flush();
             DurableFiles.LOCAL.sync(list);
@@ -126,8 +120,8 @@ public final class BackupList implements AutoCloseable {
                 backup.directory().resolve(DIGEST), Sha256.of(digest.digest()).hex() + "  files\n"));
     }
 
-    private static void writeLine(Map<String, Object> json, OutputStream out) throws IOException {
-        out.write(Json.text(json).getBytes(StandardCharsets.UTF_8));
+    private static void writeLine(Json json, OutputStream out) throws IOException {
+        out.write(json.toString().getBytes(StandardCharsets.UTF_8));
         out.write('\n');
     }
 

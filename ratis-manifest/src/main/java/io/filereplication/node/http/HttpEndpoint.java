@@ -10,10 +10,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
-import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -217,14 +215,13 @@ public final class HttpEndpoint implements AutoCloseable {
     }
 
     private static Reply reasons(List<Problem> reasons) {
-        Map<String, Object> reply = new LinkedHashMap<>();
-        reply.put("ok", reasons.isEmpty());
-        reply.put("reasons", reasons.stream().map(Problem::sentence).toList());
-        reply.put("codes", reasons.stream().map(reason -> reason.code().id()).toList());
+        Json reply = Json.of("ok", reasons.isEmpty())
+                .put("reasons", reasons.stream().map(Problem::sentence).toList())
+                .put("codes", reasons.stream().map(reason -> reason.code().id()).toList());
         return new Reply(
                 reasons.isEmpty() ? HttpResponseStatus.OK : HttpResponseStatus.SERVICE_UNAVAILABLE,
                 "application/json",
-                Json.text(reply) + "\n");
+                reply + "\n");
     }
 
     private static FullHttpResponse response(boolean withBody, Reply reply) {

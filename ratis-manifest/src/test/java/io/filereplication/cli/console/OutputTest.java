@@ -13,7 +13,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
@@ -23,12 +22,19 @@ import picocli.CommandLine.TypeConversionException;
 class OutputTest {
     @Test
     void jsonEscapesWhatItMust() {
-        Map<String, Object> map = new LinkedHashMap<>();
-        map.put("a\"b", "\\ \n \u0001 <\ud83d\ude00>");
-        map.put("list", Arrays.asList(1L, true, null, List.of(), Map.of()));
+        Json json = Json.of("a\"b", "\\ \n \u0001 <\ud83d\ude00>")
+                .put("list", Arrays.asList(1L, true, null, List.of(), Map.of()));
 
-        assertThat(Json.text(map))
+        assertThat(json.toString())
                 .isEqualTo("{\"a\\\"b\":\"\\\\ \\n \\u0001 <\ud83d\ude00>\",\"list\":[1,true,null,[],{}]}");
+    }
+
+    @Test
+    void nestedJsonKeepsItsOrderAndItsNulls() {
+        Json inner = Json.of("z", null).put("a", Long.MAX_VALUE).putIf(false, "left out", 1);
+
+        assertThat(Json.of("list", List.of(inner)).toString())
+                .isEqualTo("{\"list\":[{\"z\":null,\"a\":9223372036854775807}]}");
     }
 
     @Test
