@@ -49,6 +49,17 @@
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
     </dependency>
+    <!-- The test cluster is among the main classes, because the benchmarks and the demo use it too. -->
+    <dependency>
+      <groupId>org.assertj</groupId>
+      <artifactId>assertj-core</artifactId>
+      <scope>compile</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.awaitility</groupId>
+      <artifactId>awaitility</artifactId>
+      <scope>compile</scope>
+    </dependency>
 
     <dependency>
       <groupId>io.filereplication</groupId>
@@ -157,7 +168,7 @@
                     <LC_ALL>C.UTF-8</LC_ALL>
                   </environmentVariables>
                   <inheritIo>true</inheritIo>
-                  <commandlineArgs>-Dcommand.jar=${project.basedir}/../ratis-manifest/target/ratis-manifest-${project.version}-cli.jar -classpath %classpath io.filereplication.demo.${demo.class} ${demo.args}</commandlineArgs>
+                  <commandlineArgs>-classpath %classpath io.filereplication.demo.${demo.class} ${demo.args}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

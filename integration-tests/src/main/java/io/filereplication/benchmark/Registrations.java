@@ -3,8 +3,8 @@ package io.filereplication.benchmark;
 import io.filereplication.client.ChangeResult;
 import io.filereplication.client.Writer;
 import io.filereplication.client.WriterSettings;
-import io.filereplication.cluster.ManifestCluster;
-import io.filereplication.cluster.ManifestNode;
+import io.filereplication.cluster.ManifestMember;
+import io.filereplication.cluster.TestCluster;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.time.ThreadScheduler;
@@ -25,34 +25,22 @@ import org.apache.ratis.util.TimeDuration;
  */
 final class Registrations implements AutoCloseable {
     private static final long SNAPSHOT_EVERY = 100_000;
-    private static final long LEADER_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
-    private final ManifestCluster cluster;
+    private final TestCluster cluster;
     private final ThreadScheduler scheduler = new ThreadScheduler("benchmark-client", 2);
     private final Writer writer;
     private long next;
 
-    Registrations(Path directory) throws IOException, InterruptedException {
-        RaftProperties properties = ManifestCluster.properties(SNAPSHOT_EVERY);
+    Registrations(Path directory) throws IOException {
+        RaftProperties properties = TestCluster.propertiesWithSnapshots(SNAPSHOT_EVERY);
         // Log segments as in production. The default here has small segments for tests.
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("32MB"));
         RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf("4MB"));
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1_500, TimeUnit.MILLISECONDS));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(3_000, TimeUnit.MILLISECONDS));
-        cluster = new ManifestCluster(directory, 3, properties, ManifestNode::plain);
+        cluster = new TestCluster(directory, 3, properties, ManifestMember.kind(ManifestMember::plain));
         cluster.start();
-        writer = cluster.writer(awaitLeader(), scheduler, WriterSettings.defaults());
-    }
-
-    private int awaitLeader() throws IOException, InterruptedException {
-        long until = System.nanoTime() + LEADER_TIMEOUT_NANOS;
-        while (cluster.leader() < 0) {
-            if (System.nanoTime() > until) {
-                throw new IOException("The group has no leader");
-            }
-            TimeUnit.MILLISECONDS.sleep(20);
-        }
-        return cluster.leader();
+        writer = ((ManifestMember) cluster.leader()).writer(cluster.group(), scheduler, WriterSettings.defaults());
     }
 
     /** Registers {@code count} new files. Returns the number of completed registrations per second. */

@@ -1,5 +1,7 @@
 package io.filereplication.demo;
 
+import io.filereplication.cluster.Commands;
+import io.filereplication.cluster.TestCluster;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -11,6 +13,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ToLongFunction;
+import org.awaitility.core.ConditionTimeoutException;
 
 /**
  * The demo: {@code mvn -B -ntp -q -Pdemo verify}. Three nodes run on this machine. A compactor merges small Parquet files, each time in one
@@ -20,6 +23,8 @@ import java.util.function.ToLongFunction;
  * undamaged.
  */
 public final class Demo {
+    static final String TLS = "-Dnode.tls=secret";
+
     private static final List<String> NODES = List.of("n1", "n2", "n3");
     private static final int FILES_AT_ONCE = 3;
     /** Number of changes before a killed node is restarted. */
@@ -42,7 +47,7 @@ public final class Demo {
         this.kills = kills;
     }
 
-    public static void main(String[] arguments) {
+    public static void main(String[] arguments) throws IOException, InterruptedException {
         int compactions = 12;
         int kills = 1;
         for (int i = 0; i + 1 < arguments.length; i += 2) {
@@ -55,9 +60,7 @@ public final class Demo {
                             "The options are --compactions N and --kills N, not " + arguments[i]);
             }
         }
-        boolean isRight = new Demo(System.out, compactions, kills)
-                .run(Nodes.ownJava(), Path.of(System.getProperty("command.jar")));
-        System.exit(isRight ? 0 : 1);
+        System.exit(new Demo(System.out, compactions, kills).run(temporaryCluster()) ? 0 : 1);
     }
 
     /** Since JDK 22, there is always a console, so this also returns true if the output is a file. */
@@ -66,44 +69,59 @@ public final class Demo {
         return System.console() != null && System.getenv("TERM") != null;
     }
 
-    /** Runs the demo with these {@link Nodes}. Returns true if all sums and files were right. */
-    boolean run(Path java, Path jar) {
-        try (Nodes nodes = new Nodes(java, jar)) {
-            Thread cleanup = new Thread(() -> closeQuietly(nodes), "demo-cleanup");
-            Runtime.getRuntime().addShutdownHook(cleanup);
-            boolean isRight = run(nodes);
-            Runtime.getRuntime().removeShutdownHook(cleanup);
+    /** A cluster in a temporary directory. The end of this process ends the nodes and deletes the directory. */
+    static Commands temporaryCluster() throws IOException, InterruptedException {
+        Path directory = Files.createTempDirectory("file-replication-").toRealPath();
+        Commands nodes = new Commands(directory, List.of());
+        Runtime.getRuntime()
+                .addShutdownHook(new Thread(
+                        () -> {
+                            try {
+                                nodes.close();
+                                TestCluster.wipe(directory);
+                            } catch (IOException | InterruptedException e) {
+                                System.err.println(e.getMessage());
+                            }
+                        },
+                        "demo-cleanup"));
+        return nodes;
+    }
+
+    /** Starts these nodes as a group with TLS, and waits until the group is healthy. */
+    static void startAll(Commands nodes, List<String> ids) throws IOException {
+        for (String id : ids) {
+            nodes.startAmong(ids, id, TLS);
+        }
+        nodes.awaitWell(ids.get(0));
+    }
+
+    /** Runs the demo. Returns true if all sums and files were right. */
+    boolean run(Commands nodes) throws InterruptedException {
+        try {
+            boolean isRight = show(nodes);
             say(isRight ? "The demo ended well." : "The demo failed: see above.");
             return isRight;
-        } catch (IOException | SQLException e) {
+        } catch (IOException | SQLException | AssertionError | ConditionTimeoutException e) {
+            out.println(nodes.describe());
             say("The demo failed: " + e.getMessage());
             return false;
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return false;
         }
     }
 
-    private static void closeQuietly(Nodes nodes) {
-        try {
-            nodes.close();
-        } catch (IOException e) {
-            System.err.println(e.getMessage());
-        }
-    }
-
-    private boolean run(Nodes nodes) throws IOException, SQLException, InterruptedException {
-        say("Three nodes start below " + nodes.directory() + ", each with: fr node --dir n1 --id n1 --peer ...");
-        nodes.startAll(NODES);
+    private boolean show(Commands nodes) throws IOException, SQLException, InterruptedException {
+        say("Three nodes start below " + nodes.home() + ", each with: fr node --dir n1 --id n1 --peer ...");
+        startAll(nodes, NODES);
         say("The cluster is well. Each node keeps a view for DuckDB: fr view sales/ views/n1 --follow --dir n1");
-        Path sources = Files.createDirectory(nodes.directory().resolve("sources"));
+        Path sources = Files.createDirectory(nodes.home().resolve("sources"));
         try (Sales sales = new Sales(sources)) {
             for (String id : NODES) {
-                Path view = nodes.directory().resolve("views").resolve(id);
+                Path view = nodes.home().resolve("views").resolve(id);
                 Files.createDirectories(view);
                 nodes.begin(id, "view", "sales/", view.toString(), "--follow", "--interval", "200ms");
                 watched.add(new Watched(
-                        id, new Reader(view.resolve("current"), rightSums), new Reader(nodes.files(id), rightSums)));
+                        id,
+                        new Reader(view.resolve("current"), rightSums),
+                        new Reader(nodes.directory(id).resolve("files"), rightSums)));
             }
             compact(nodes, sales);
             for (Watched node : watched) {
@@ -111,14 +129,11 @@ public final class Demo {
                 node.listing().end();
             }
             return summary(nodes);
-        } catch (IOException e) {
-            nodes.logs().forEach(out::println);
-            throw e;
         }
     }
 
     /** Repeatedly puts small files and merges them with all earlier ones. */
-    private void compact(Nodes nodes, Sales sales) throws IOException, SQLException, InterruptedException {
+    private void compact(Commands nodes, Sales sales) throws IOException, SQLException, InterruptedException {
         List<Path> registered = new ArrayList<>();
         long sum = 0;
         int number = 0;
@@ -135,9 +150,9 @@ public final class Demo {
                 killed++;
                 back = i + AWAY;
             } else if (!away.isEmpty() && i >= back) {
-                nodes.restart(away);
+                nodes.startAmong(NODES, away, TLS);
                 // The next command may go to this node.
-                nodes.awaitHealthy(away);
+                nodes.awaitWell(away);
                 away = "";
             }
             String gone = away;
@@ -155,7 +170,7 @@ public final class Demo {
             put.add("sales/");
             // Adds the new sum first, because some nodes publish the new files before the command ends.
             rightSums.add(sum);
-            nodes.on(id, put.toArray(String[]::new));
+            nodes.on(id, put.toArray(String[]::new)).succeeds();
             if (i == 1) {
                 watched.forEach(node -> {
                     node.view().start();
@@ -168,13 +183,13 @@ public final class Demo {
             for (Path file : registered) {
                 change.addAll(List.of("--rm", "sales/" + file.getFileName()));
             }
-            nodes.on(id, change.toArray(String[]::new));
+            nodes.on(id, change.toArray(String[]::new)).succeeds();
             registered.clear();
             registered.add(merged);
             progress(i, away);
         }
         if (!away.isEmpty()) {
-            nodes.restart(away);
+            nodes.startAmong(NODES, away, TLS);
         }
     }
 
@@ -195,10 +210,10 @@ public final class Demo {
         }
     }
 
-    private boolean summary(Nodes nodes) throws IOException, InterruptedException {
-        nodes.awaitHealthy(NODES.get(0));
+    private boolean summary(Commands nodes) throws IOException, InterruptedException {
+        nodes.awaitWell(NODES.get(0));
         for (String id : NODES) {
-            nodes.on(id, "verify");
+            nodes.on(id, "verify").succeeds();
         }
         long queries = sum(node -> node.view().queries());
         long wrong = sum(node -> node.view().wrong());

@@ -1,5 +1,7 @@
 package io.filereplication.demo;
 
+import io.filereplication.cluster.Commands;
+import io.filereplication.cluster.TestCluster;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -22,48 +24,51 @@ public final class Losses {
     }
 
     public static void main(String[] arguments) throws Exception {
-        Path jar = Path.of(System.getProperty("command.jar"));
-        int lost = new Losses(System.out).run(Nodes.ownJava(), jar, Integer.parseInt(arguments[0]), REPLACED_EVERY);
+        int lost = new Losses(System.out).run(Demo.temporaryCluster(), Integer.parseInt(arguments[0]), REPLACED_EVERY);
         System.exit(lost == 0 ? 0 : 1);
     }
 
     /** Runs the campaign {@code times} times. Returns the number of lost files. */
-    int run(Path java, Path jar, int times, int replacedEvery) throws IOException, InterruptedException {
+    int run(Commands nodes, int times, int replacedEvery) throws IOException, InterruptedException {
         List<String> members = new ArrayList<>(List.of("n1", "n2", "n3"));
         int lost = 0;
-        try (Nodes nodes = new Nodes(java, jar)) {
-            nodes.startAll(members);
-            for (int i = 1; i <= times; i++) {
-                String origin = members.get(i % members.size());
-                String other = members.get((i + 1) % members.size());
-                String text = "file " + i + " of " + origin;
-                Path source = Files.writeString(nodes.directory().resolve("source"), text);
-                nodes.on(origin, "put", source.toString(), "f/" + i);
-                nodes.kill(origin);
-                Nodes.deleteTree(nodes.files(origin));
-                if (!nodes.on(other, "get", "f/" + i, "-", "--wait", "60s").equals(text)) {
-                    out.println("LOST: " + text);
-                    lost++;
-                }
-                if (i % replacedEvery == 0) {
-                    Nodes.deleteTree(nodes.directory().resolve(origin));
-                    String next = "n" + (3 + i / replacedEvery);
-                    nodes.leave(origin, other);
-                    nodes.join(next, other);
-                    members.set(members.indexOf(origin), next);
-                } else {
-                    nodes.restart(origin);
-                }
-                nodes.awaitHealthy(other);
-                if (i % REPLACED_EVERY == 0) {
-                    out.println(i + " losses of a disk, " + lost + " lost files");
-                }
+
+        Demo.startAll(nodes, members);
+        for (int i = 1; i <= times; i++) {
+            String origin = members.get(i % members.size());
+            String other = members.get((i + 1) % members.size());
+            String text = "file " + i + " of " + origin;
+            Path source = Files.writeString(nodes.home().resolve("source"), text);
+            nodes.on(origin, "put", source.toString(), "f/" + i).succeeds();
+            nodes.kill(origin);
+            TestCluster.wipe(nodes.directory(origin).resolve("files"));
+            if (!nodes.on(other, "get", "f/" + i, "-", "--wait", "60s")
+                    .succeeds()
+                    .out()
+                    .equals(text)) {
+                out.println("LOST: " + text);
+                lost++;
             }
-            for (String member : members) {
-                nodes.on(member, "verify");
+            if (i % replacedEvery == 0) {
+                TestCluster.wipe(nodes.directory(origin));
+                String next = "n" + (3 + i / replacedEvery);
+                nodes.on(other, "member", "remove", origin, "--wait", "60s").succeeds();
+                nodes.startAmong(List.of(next), next, "--join", Demo.TLS);
+                nodes.on(other, "member", "add", nodes.peer(next), "--wait", "60s")
+                        .succeeds();
+                members.set(members.indexOf(origin), next);
+            } else {
+                nodes.startAmong(members, origin, Demo.TLS);
             }
-            out.println(times + " times a file was put and its origin lost its disk at once. Files lost: " + lost);
+            nodes.awaitWell(other);
+            if (i % REPLACED_EVERY == 0) {
+                out.println(i + " losses of a disk, " + lost + " lost files");
+            }
         }
+        for (String member : members) {
+            nodes.on(member, "verify").succeeds();
+        }
+        out.println(times + " times a file was put and its origin lost its disk at once. Files lost: " + lost);
         return lost;
     }
 }

@@ -61,7 +61,7 @@ final class Campaign {
     String run(Path directory) throws IOException, InterruptedException {
         DiskImage.delete(directory);
         Files.createDirectories(directory);
-        try (Cluster cluster = new Cluster(directory, settings.electionTimeout(), seed)) {
+        try (Machines cluster = new Machines(directory, settings.electionTimeout(), seed)) {
             try {
                 int size = bootstrap(cluster);
                 for (int round = 1; round <= settings.rounds(); round++) {
@@ -82,7 +82,7 @@ final class Campaign {
                 + settings.rounds() + " rounds with all checks, " + millis() / 1000 + " s";
     }
 
-    private int bootstrap(Cluster cluster) throws IOException, InterruptedException {
+    private int bootstrap(Machines cluster) throws IOException, InterruptedException {
         int size = List.of(3, 3, 3, 4, 5, 5).get(random.nextInt(6));
         int filtered = random.nextInt(3) == 0 ? 0 : (size - 1) / 2;
         Entry entry = random.nextInt(3) == 0 ? Entry.LISTED_AND_JOINING : Entry.LISTED;
@@ -94,7 +94,7 @@ final class Campaign {
         return size;
     }
 
-    private void round(Cluster cluster, int size) throws IOException, InterruptedException {
+    private void round(Machines cluster, int size) throws IOException, InterruptedException {
         cluster.beginLedger();
         Sample first = currentSample(cluster.running().get(0));
         List<String> members = cluster.running().stream().map(Machine::id).toList();
@@ -127,7 +127,7 @@ final class Campaign {
         }
     }
 
-    private Optional<ObjectWrite> raceToCreate(Cluster cluster) throws InterruptedException {
+    private Optional<ObjectWrite> raceToCreate(Machines cluster) throws InterruptedException {
         Workload workload = cluster.running().get(0).process().workload();
         if (!Polling.until(settings.bound(), () -> {
             var put = workload.put(S3Client.KEEP);
@@ -139,7 +139,7 @@ final class Campaign {
         return decide(new Race(cluster.running(), path, Condition.ABSENT));
     }
 
-    private static Race raceToReplace(Cluster cluster, ObjectWrite won) {
+    private static Race raceToReplace(Machines cluster, ObjectWrite won) {
         return new Race(cluster.running(), won.path(), new Condition(won.content()));
     }
 
@@ -163,7 +163,7 @@ final class Campaign {
         return machine.process().lastSample().orElseThrow();
     }
 
-    private void check(Cluster cluster, Promise promise, Sample first) throws InterruptedException {
+    private void check(Machines cluster, Promise promise, Sample first) throws InterruptedException {
         Ledger ledger = cluster.ledger();
         // Calls and samples first: every commit that they rely on is in the ledger before them.
         List<Call> ended = List.copyOf(ledger.calls);
@@ -214,7 +214,7 @@ final class Campaign {
     }
 
     /** Only a witness can notice a loss: a member that acknowledged the change, and still has its disk. */
-    private static void requireNoSilentLoss(Cluster cluster, Promise promise, List<Call> lost) {
+    private static void requireNoSilentLoss(Machines cluster, Promise promise, List<Call> lost) {
         for (Call call : lost) {
             if (cluster.withId(call.node())
                     .filter(witness -> !promise.isDamaged(witness.number))
@@ -251,7 +251,7 @@ final class Campaign {
         return text.toString();
     }
 
-    private String report(Cluster cluster, Throwable failure) {
+    private String report(Machines cluster, Throwable failure) {
         return "Seed " + seed + " failed after " + steps + " steps: " + failure + "\n\n"
                 + cluster.installed().stream().map(Machine::describe).collect(Collectors.joining("\n")) + "\n\n"
                 + String.join("\n", diary) + "\n\n";

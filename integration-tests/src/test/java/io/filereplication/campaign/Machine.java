@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.campaign.Ledger.Sample;
+import io.filereplication.cluster.Member;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
@@ -15,9 +16,11 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.function.Predicate;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftPeer;
 
-/** A disk with the settings of a node, and the node's process while it runs. One thread uses it at a time. */
-final class Machine {
+/** A member whose id changes: a disk with the settings of a node, and the node's process while it runs. One thread uses it at a time. */
+final class Machine extends Member {
     final int number;
     private final Path disk;
     /** Earlier states of the disk under the present id, to which it can be rolled back. */
@@ -40,11 +43,10 @@ final class Machine {
         OUTSIDE
     }
 
-    Machine(int number, Path disk) throws IOException {
+    Machine(int number, RaftPeer peer, Path disk, RaftProperties properties) {
+        super(peer, disk, properties);
         this.number = number;
         this.disk = disk;
-        Files.createDirectories(storageRoot());
-        Files.createDirectories(raftDirectory());
     }
 
     /** Gives the machine the settings of a new node, such as {@code n3b} for the second node of machine 3. */
@@ -64,7 +66,8 @@ final class Machine {
         startFailure = Optional.empty();
     }
 
-    String id() {
+    @Override
+    public String id() {
         return "n" + number + Integer.toString(generation + 9, Character.MAX_RADIX);
     }
 
@@ -102,20 +105,13 @@ final class Machine {
                 || file.originNodeId().value().equals(id);
     }
 
-    Path storageRoot() {
-        return disk.resolve("files");
-    }
-
-    Path raftDirectory() {
-        return disk.resolve("raft");
-    }
-
     /** A directory for views and backups. */
     Path scratch() {
         return disk.resolveSibling("views-" + number);
     }
 
-    boolean isRunning() {
+    @Override
+    public boolean isRunning() {
         return process.isPresent();
     }
 
@@ -123,7 +119,8 @@ final class Machine {
         return process.orElseThrow();
     }
 
-    FileReplicationNode node() {
+    @Override
+    public FileReplicationNode node() {
         return process().node();
     }
 
@@ -144,12 +141,18 @@ final class Machine {
         startFailure = Optional.of(reason);
     }
 
-    void stop() throws IOException, InterruptedException {
-        if (isRunning()) {
+    @Override
+    public void stop() {
+        if (!isRunning()) {
+            return;
+        }
+        try {
             process().close();
             sampleAtStop = lastSample();
             process = Optional.empty();
             images.add(DiskImage.read(disk));
+        } catch (IOException | InterruptedException e) {
+            throw new IllegalStateException(this + " has not stopped", e);
         }
     }
 
@@ -209,11 +212,6 @@ final class Machine {
 
     Map<FilePath, FileEntry> manifest() {
         return lastSample().orElseThrow().files();
-    }
-
-    @Override
-    public String toString() {
-        return id();
     }
 
     /** The state for the report of a failure. */

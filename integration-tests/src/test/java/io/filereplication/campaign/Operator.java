@@ -1,10 +1,10 @@
 package io.filereplication.campaign;
 
 import io.filereplication.campaign.Machine.Entry;
-import io.filereplication.campaign.Network.Fault;
 import io.filereplication.campaign.Network.Link;
 import io.filereplication.campaign.Step.Who;
 import io.filereplication.campaign.Workload.Pace;
+import io.filereplication.cluster.FaultyProxy.Outage;
 import io.filereplication.plugin.MemberChange;
 import io.filereplication.plugin.MemberChangeException;
 import java.io.IOException;
@@ -32,7 +32,7 @@ import org.apache.ratis.server.RaftServer;
 final class Operator {
     private static final Duration BOOTSTRAP_TIMEOUT = Duration.ofSeconds(35);
 
-    private final Cluster cluster;
+    private final Machines cluster;
     private final Promise promise;
     private final BootstrapCheck bootstraps;
     private final List<Thread> changes = new ArrayList<>();
@@ -43,7 +43,7 @@ final class Operator {
 
     private Random random = new Random(0);
 
-    Operator(Cluster cluster, Promise promise, BootstrapCheck bootstraps, List<String> members) {
+    Operator(Machines cluster, Promise promise, BootstrapCheck bootstraps, List<String> members) {
         this.cluster = cluster;
         this.promise = promise;
         this.bootstraps = bootstraps;
@@ -85,16 +85,16 @@ final class Operator {
             case PARTITION -> partition(machines);
             case CUT_ONE_LINK -> cutOneLink(machines.get(0));
             case STALL_DOWNLOADS ->
-                cut(Fault.SILENCE, link -> link.isForFiles() && link.from() == machines.get(0).number);
+                cut(Outage.SILENCE, link -> link.isForFiles() && link.from() == machines.get(0).number);
             case STALL_DOWNLOADS_EXCEPT_FROM_FIRST ->
                 cut(
-                        Fault.SILENCE,
+                        Outage.SILENCE,
                         link -> link.isForFiles()
                                 && link.from() == machines.get(0).number
                                 && link.to() != cast.get(0).number);
             case MEND_NETWORK -> mendNetwork();
             case WRITE -> write(2 + random.nextInt(6), 6);
-            case WRITE_MUCH -> write(2 * Cluster.SNAPSHOT_ENTRIES, 16);
+            case WRITE_MUCH -> write(2 * Machines.SNAPSHOT_ENTRIES, 16);
             case AWAIT_CATCH_UP -> awaitCatchUp(machines.get(0));
             case IDLE -> idle();
             case AWAIT_BOOTSTRAP -> awaitBootstrap();
@@ -143,7 +143,7 @@ final class Operator {
 
     private String cast() {
         Optional<Machine> leader = cluster.leader();
-        leader.ifPresent(machine -> members = Cluster.members(machine));
+        leader.ifPresent(machine -> members = Machines.members(machine));
         cast = new ArrayList<>(
                 members.stream().flatMap(id -> cluster.withId(id).stream()).toList());
         Collections.shuffle(cast, random);
@@ -249,7 +249,7 @@ final class Operator {
         boolean isSafe = promise.keepsFiles()
                 && openRemovals == 0
                 && changes.stream().noneMatch(Thread::isAlive)
-                && now.getCurrentPeers().size() >= Cluster.MIN_VOTERS
+                && now.getCurrentPeers().size() >= Machines.MIN_VOTERS
                 && now.getCurrentPeers().stream()
                         .allMatch(peer -> cluster.withId(peer.getId().toString())
                                 .filter(member -> member.isRunning() && !promise.isDamaged(member.number))
@@ -349,7 +349,7 @@ final class Operator {
         List<Integer> side = machines.stream().map(machine -> machine.number).toList();
         Predicate<Link> out = link -> side.contains(link.from()) && !side.contains(link.to());
         Predicate<Link> in = link -> !side.contains(link.from()) && side.contains(link.to());
-        Fault fault = anyOf(List.of(Fault.values()));
+        Outage fault = anyOf(List.of(Outage.values()));
         return switch (random.nextInt(4)) {
             case 0 -> cut(fault, out) + " outwards";
             case 1 -> cut(fault, in) + " inwards";
@@ -359,11 +359,11 @@ final class Operator {
 
     private String cutOneLink(Machine from) {
         Machine to = anyOf(cluster.installed());
-        return cut(anyOf(List.of(Fault.values())), link -> link.from() == from.number && link.to() == to.number)
+        return cut(anyOf(List.of(Outage.values())), link -> link.from() == from.number && link.to() == to.number)
                 + " to " + to;
     }
 
-    private String cut(Fault fault, Predicate<Link> links) {
+    private String cut(Outage fault, Predicate<Link> links) {
         var unused = cluster.network.inject(fault, links);
         return fault.toString();
     }

@@ -16,10 +16,10 @@ import java.util.Optional;
 final class Recovery {
     private static final Duration START_TIMEOUT = Duration.ofMinutes(2);
 
-    private final Cluster cluster;
+    private final Machines cluster;
     private final Promise promise;
 
-    Recovery(Cluster cluster, Promise promise) {
+    Recovery(Machines cluster, Promise promise) {
         this.cluster = cluster;
         this.promise = promise;
     }

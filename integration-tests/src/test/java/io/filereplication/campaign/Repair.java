@@ -41,7 +41,7 @@ final class Repair {
     /** Without a leader for this many election timeouts, the operator gives up the quorum. */
     private static final int ELECTIONS = 15;
 
-    private final Cluster cluster;
+    private final Machines cluster;
     private final Promise promise;
     private final int size;
     private final Consumer<String> diary;
@@ -53,7 +53,7 @@ final class Repair {
     private Deadline election;
     private String obstacle = "";
 
-    Repair(Cluster cluster, Promise promise, int size, Consumer<String> diary) {
+    Repair(Machines cluster, Promise promise, int size, Consumer<String> diary) {
         this.cluster = cluster;
         this.promise = promise;
         this.size = size;
@@ -102,7 +102,7 @@ final class Repair {
             return not("no leader commits");
         }
         election = nextElection();
-        List<String> members = Cluster.members(leader.get());
+        List<String> members = Machines.members(leader.get());
         if (!members.contains(leader.get().id())) {
             return not(leader.get() + " was removed, but still leads");
         }
@@ -115,13 +115,13 @@ final class Repair {
                 && hasNoProblems()
                 && acceptsPuts()
                 && hasAllFiles()
-                && members.equals(Cluster.members(leader.get()));
+                && members.equals(Machines.members(leader.get()));
     }
 
     /** A node may have become a member just before the operator stopped it. */
     private void startStoppedMembers() throws IOException {
         for (Machine asked : cluster.running()) {
-            for (String id : Cluster.members(asked)) {
+            for (String id : Machines.members(asked)) {
                 Optional<Machine> member = cluster.withId(id)
                         .filter(machine -> machine.startFailure().isEmpty());
                 if (member.isPresent()) {
@@ -263,7 +263,7 @@ final class Repair {
     }
 
     private boolean hasItsSize(List<String> members, Machine leader) throws IOException, InterruptedException {
-        if (members.size() > Cluster.MAX_VOTERS) {
+        if (members.size() > Machines.MAX_VOTERS) {
             remove(members.get(0), leader);
             return false;
         }

@@ -15,22 +15,13 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
-import org.apache.ratis.util.CodeInjectionForTesting;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code awaitCurrent} on three real nodes. */
 class CurrentReadsIT {
-    private static final List<String> RPCS = List.of("RaftServerImpl.appendEntries", "RaftServerImpl.requestVote");
-
     @TempDir
     Path directory;
-
-    @AfterEach
-    void heal() {
-        RPCS.forEach(CodeInjectionForTesting::remove);
-    }
 
     private static NodeStatus status(TestCluster cluster, int node) {
         return cluster.node(node).group().members().here();
@@ -91,13 +82,7 @@ class CurrentReadsIT {
 
             // The old leader hears nothing of the next term, and the others hear its heartbeats no more. It still gets
             // their terms.
-            String name = "n" + old;
-            RPCS.forEach(rpc -> CodeInjectionForTesting.put(rpc, (receiver, sender, message) -> {
-                if (name.equals(String.valueOf(receiver)) != name.equals(String.valueOf(sender))) {
-                    throw new IllegalStateException(name + " is cut off");
-                }
-                return false;
-            }));
+            cluster.cutOff(cluster.member(old));
             FileEntry second = cluster.put(other, "a", new byte[2]);
             CompletableFuture<FileEntry> onOld = read(cluster, old);
 
@@ -105,7 +90,7 @@ class CurrentReadsIT {
                     .succeedsWithin(TestCluster.TIMEOUT)
                     .isEqualTo(second);
             assertThat(cluster.node(old).files().get(first.path())).isEqualTo(first);
-            heal();
+            cluster.reconnect();
             assertThat(onOld).succeedsWithin(TestCluster.TIMEOUT).isEqualTo(second);
         }
     }

@@ -9,6 +9,7 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -18,12 +19,13 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.NetUtils;
 import org.awaitility.Awaitility;
 
 /**
- * A TCP proxy on loopback that simulates network faults. A fault hits a connection after a given number of bytes from the server. Tests
- * may change the fault at any time.
+ * A TCP proxy on loopback that simulates network faults. A {@link Fault} hits a connection after a given number of bytes from the server. An
+ * {@link Outage} hits all connections while it lasts. Tests may change both at any time.
  */
 public final class FaultyProxy implements AutoCloseable {
     private static final int BUFFER_BYTES = 16 * 1024;
@@ -33,14 +35,14 @@ public final class FaultyProxy implements AutoCloseable {
 
     private final ServerSocket listening;
     private final InetSocketAddress target;
-    private final List<Socket> sockets = new CopyOnWriteArrayList<>();
     private final List<Link> links = new CopyOnWriteArrayList<>();
-    private final List<Thread> threads = new CopyOnWriteArrayList<>();
     private final ByteArrayOutputStream fromClients = new ByteArrayOutputStream();
     private final ByteArrayOutputStream fromServer = new ByteArrayOutputStream();
     private final AtomicInteger touched = new AtomicInteger();
     private final AtomicInteger spared = new AtomicInteger();
     private final CountDownLatch closing = new CountDownLatch(1);
+    private final boolean records;
+    private Set<Outage> outages = Set.of();
     private volatile Fault fault = Fault.NONE;
     private volatile long afterBytes;
     private volatile int connectionsLeft;
@@ -63,7 +65,23 @@ public final class FaultyProxy implements AutoCloseable {
         UNREAD
     }
 
+    /** A fault of the whole link. Several may overlap. */
+    public enum Outage {
+        /** Closes each connection. */
+        RESET,
+        /** Holds back the bytes of both directions. They arrive late. */
+        SILENCE,
+        /** Holds back the replies only. */
+        NO_REPLIES
+    }
+
     public FaultyProxy(String targetAddress) throws IOException {
+        this(targetAddress, true);
+    }
+
+    /** With {@code records}, the proxy keeps the bytes that pass. */
+    public FaultyProxy(String targetAddress, boolean records) throws IOException {
+        this.records = records;
         target = NetUtils.createSocketAddr(targetAddress);
         listening = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         start("accept", this::accept);
@@ -79,12 +97,11 @@ public final class FaultyProxy implements AutoCloseable {
     }
 
     /** Injects no more faults, and closes all connections that had one. */
-    public void healByBreaking() throws IOException {
+    public void healByBreaking() {
         heal();
         for (Link link : links) {
             if (link.met != Fault.NONE) {
-                link.client.close();
-                link.server.close();
+                link.close();
             }
         }
     }
@@ -125,20 +142,39 @@ public final class FaultyProxy implements AutoCloseable {
         }
     }
 
+    /** Replaces the present outages. */
+    public synchronized void setOutages(Set<Outage> present) {
+        outages = Set.copyOf(present);
+        if (outages.contains(Outage.RESET)) {
+            links.forEach(Link::close);
+        }
+        notifyAll();
+    }
+
     private void accept() throws IOException {
         while (true) {
-            Socket client = listening.accept();
-            Socket server = new Socket();
-            if (fault == Fault.UNREAD) {
-                server.setReceiveBufferSize(SMALL_RECEIVE_BUFFER_BYTES);
+            Link link =
+                    new Link(listening.accept(), new Socket(), spared.getAndUpdate(left -> Math.max(0, left - 1)) > 0);
+            try {
+                admit(link);
+                link.connect();
+            } catch (IOException e) {
+                link.close();
             }
-            server.connect(target);
-            sockets.add(client);
-            sockets.add(server);
-            Link link = new Link(client, server, spared.getAndUpdate(left -> Math.max(0, left - 1)) > 0);
-            links.add(link);
-            start("to-server", link::toServer);
-            start("to-client", link::toClient);
+        }
+    }
+
+    private synchronized void admit(Link link) throws IOException {
+        if (outages.contains(Outage.RESET)) {
+            throw new IOException("The link is cut");
+        }
+        links.add(link);
+    }
+
+    private synchronized void awaitPassage(Link link, boolean isReply) throws InterruptedException {
+        while (links.contains(link)
+                && (outages.contains(Outage.SILENCE) || (isReply && outages.contains(Outage.NO_REPLIES)))) {
+            wait();
         }
     }
 
@@ -157,7 +193,6 @@ public final class FaultyProxy implements AutoCloseable {
                 },
                 "proxy-" + name);
         thread.setDaemon(true);
-        threads.add(thread);
         thread.start();
     }
 
@@ -184,12 +219,23 @@ public final class FaultyProxy implements AutoCloseable {
             this.server = server;
         }
 
-        void toServer() throws IOException, InterruptedException {
-            pump(client, server, fromClients, Integer.MAX_VALUE, false);
+        void connect() throws IOException {
+            if (fault == Fault.UNREAD) {
+                server.setReceiveBufferSize(SMALL_RECEIVE_BUFFER_BYTES);
+            }
+            server.connect(target);
+            server.setTcpNoDelay(true);
+            client.setTcpNoDelay(true);
+            start("to-server", () -> pump(client, server, fromClients, records ? Integer.MAX_VALUE : 0, false));
+            start("to-client", () -> pump(server, client, fromServer, records ? 1 << 20 : 0, true));
         }
 
-        void toClient() throws IOException, InterruptedException {
-            pump(server, client, fromServer, 1 << 20, true);
+        void close() {
+            IOUtils.cleanup(null, client, server);
+            synchronized (FaultyProxy.this) {
+                links.remove(this);
+                FaultyProxy.this.notifyAll();
+            }
         }
 
         private void pump(Socket from, Socket to, ByteArrayOutputStream heard, int most, boolean fromServerSide)
@@ -213,6 +259,7 @@ public final class FaultyProxy implements AutoCloseable {
                     if (met == Fault.UNREAD && fromServerSide) {
                         closing.await();
                     }
+                    awaitPassage(this, fromServerSide);
                     int bytes = count;
                     if (fromServerSide && fault == Fault.DELAY) {
                         // Reads no further bytes before these are written, so the proxy is slow but buffers little.
@@ -224,8 +271,7 @@ public final class FaultyProxy implements AutoCloseable {
             } finally {
                 // With these faults, neither side notices that the other side has closed the connection.
                 if (met != Fault.STALL && met != Fault.HALF_OPEN) {
-                    client.close();
-                    server.close();
+                    close();
                 }
             }
         }
@@ -270,18 +316,9 @@ public final class FaultyProxy implements AutoCloseable {
     }
 
     @Override
-    public void close() throws IOException {
+    public void close() {
         closing.countDown();
-        listening.close();
-        for (Socket socket : sockets) {
-            socket.close();
-        }
-        for (Thread thread : threads) {
-            try {
-                thread.join(10_000);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-            }
-        }
+        IOUtils.cleanup(null, listening);
+        setOutages(Set.of(Outage.RESET));
     }
 }

@@ -30,15 +30,9 @@ public final class NamespacedNode {
     static FileReplicationNode build(int number, Path directory, RaftGroupId group, String network) throws IOException {
         RaftProperties properties = TestCluster.properties();
         FileReplicationConfigKeys.setInsecureNetwork(properties, true);
-        Path home = directory.resolve("n" + number);
-        return FileReplicationNode.newBuilder()
-                .setPeer(peer(number, network))
-                .setGroup(RaftGroup.valueOf(group, peer(1, network), peer(2, network)))
-                .setStorageRoot(home.resolve("files"))
-                .setRaftDirectory(home.resolve("raft"))
+        return new Member(peer(number, network), directory.resolve("n" + number), properties)
+                .nodeBuilder(RaftGroup.valueOf(group, peer(1, network), peer(2, network)))
                 .setCopies(1) // the other node pulls the file
-                .setSecrets(TestCluster.secrets())
-                .setProperties(properties)
                 .build();
     }
 

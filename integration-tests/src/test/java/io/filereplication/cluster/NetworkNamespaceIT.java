@@ -12,6 +12,8 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Locale;
 import java.util.OptionalLong;
 import java.util.Random;
@@ -116,22 +118,15 @@ class NetworkNamespaceIT {
     }
 
     private Process startSecond(RaftGroupId group) throws IOException {
-        return new ProcessBuilder(
-                        "ip",
-                        "netns",
-                        "exec",
-                        namespace,
-                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                        "-Xmx512m",
-                        "-XX:TieredStopAtLevel=1",
-                        "-XX:+UseSerialGC",
-                        "-cp",
-                        System.getProperty("java.class.path"),
-                        NamespacedNode.class.getName(),
-                        "2",
-                        directory.toString(),
-                        group.getUuid().toString(),
-                        network)
+        List<String> command = new ArrayList<>(List.of("ip", "netns", "exec", namespace));
+        command.addAll(Jvm.command(
+                "-Xmx512m",
+                NamespacedNode.class.getName(),
+                "2",
+                directory.toString(),
+                group.getUuid().toString(),
+                network));
+        return new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .redirectOutput(directory.resolve("log2").toFile())
                 .start();

@@ -122,7 +122,8 @@ class OperatingIT {
 
     @Test
     void aSnapshotThatAnOperatorAskedForExistsWhenTheAnswerComes() throws Exception {
-        Path snapshots = cluster.raftDirectory(1)
+        Path snapshots = cluster.member(1)
+                .raftDirectory()
                 .resolve(cluster.group().getGroupId().getUuid().toString())
                 .resolve("sm");
         for (int i = 0; i < 3; i++) {
@@ -130,7 +131,7 @@ class OperatingIT {
                     .version()
                     .contentLsn()
                     .index();
-            long index = cluster.snapshot(1);
+            long index = cluster.snapshot(cluster.member(1), false);
             assertThat(index).isGreaterThanOrEqualTo(put);
             // Lists names only: the node renames and deletes files meanwhile.
             try (Stream<Path> files = Files.list(snapshots)) {

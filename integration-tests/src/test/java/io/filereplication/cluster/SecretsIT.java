@@ -155,18 +155,13 @@ class SecretsIT {
     @Test
     void neitherASecretNorAKeyMadeOfItIsEverLogged() throws Exception {
         Path log = directory.resolve("log");
-        Process process = new ProcessBuilder(
-                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+        Process process = new ProcessBuilder(Jvm.command(
                         "-Xmx512m",
-                        "-XX:TieredStopAtLevel=1",
-                        "-XX:+UseSerialGC",
                         "-Dorg.slf4j.simpleLogger.defaultLogLevel=trace",
                         "-Dorg.slf4j.simpleLogger.log.io.filereplication=trace",
-                        "-cp",
-                        System.getProperty("java.class.path"),
                         TracedNodes.class.getName(),
                         directory.toString(),
-                        log.toString())
+                        log.toString()))
                 .redirectErrorStream(true)
                 .redirectOutput(log.toFile())
                 .start();

@@ -2,6 +2,7 @@ package io.filereplication.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cluster.Commands;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;

@@ -7,6 +7,7 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
+import io.filereplication.cluster.Commands;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;

@@ -2,6 +2,8 @@ package io.filereplication.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cluster.Commands;
+import io.filereplication.cluster.TestCluster;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -23,7 +25,7 @@ class LogStartsAgainIT {
                     .succeeds();
             commands.awaitText("n1", "current.txt", "OLD");
             commands.stop("n1");
-            Commands.deleteTree(commands.directory("n1").resolve("raft"));
+            TestCluster.wipe(commands.directory("n1").resolve("raft"));
             commands.startMembers("n1");
             commands.await("n1 takes commands", () -> commands.on("n1", "ls").code() == 0);
 
@@ -47,7 +49,7 @@ class LogStartsAgainIT {
             commands.awaitText("n2", "unregistered.txt", "KEPT");
             for (String id : List.of("n1", "n2")) {
                 commands.stop(id);
-                Commands.deleteTree(commands.directory(id).resolve("raft"));
+                TestCluster.wipe(commands.directory(id).resolve("raft"));
             }
             commands.startMembers("n1", "n2");
             commands.await("n1 takes commands", () -> commands.on("n1", "ls").code() == 0);

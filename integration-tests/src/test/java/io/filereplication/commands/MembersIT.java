@@ -2,6 +2,7 @@ package io.filereplication.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.FaultyProxy;
 import io.filereplication.cluster.FreePorts;
 import java.nio.file.Path;

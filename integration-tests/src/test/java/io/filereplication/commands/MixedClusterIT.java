@@ -2,7 +2,8 @@ package io.filereplication.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.commands.Commands.Result;
+import io.filereplication.cluster.Commands;
+import io.filereplication.cluster.Commands.Result;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

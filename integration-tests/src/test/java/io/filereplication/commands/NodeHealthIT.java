@@ -3,6 +3,7 @@ package io.filereplication.commands;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.FreePorts;
 import java.io.IOException;
 import java.net.URI;

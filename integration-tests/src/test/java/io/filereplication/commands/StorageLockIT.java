@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.StorageException;
+import io.filereplication.cluster.Commands;
 import io.filereplication.disk.LocalDisk;
 import java.nio.file.Files;
 import java.nio.file.Path;

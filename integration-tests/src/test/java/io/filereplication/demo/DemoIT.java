@@ -2,10 +2,8 @@ package io.filereplication.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.CommandServer;
-import io.filereplication.commands.Commands;
+import io.filereplication.cluster.Commands;
 import java.io.ByteArrayOutputStream;
-import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -20,23 +18,23 @@ class DemoIT {
     private final PrintStream out = new PrintStream(said, true, StandardCharsets.UTF_8);
 
     @TempDir
-    Path programs;
+    Path home;
 
-    private Path java;
+    private Commands nodes;
 
     @BeforeEach
-    void installCommandServer() throws IOException {
-        java = CommandServer.install(programs);
+    void open() throws Exception {
+        nodes = new Commands(home);
     }
 
     @AfterEach
-    void endCommandServer() throws IOException {
-        CommandServer.endAll(programs);
+    void close() throws Exception {
+        nodes.close();
     }
 
     @Test
     void everyQueryOverAViewIsRightWhileFilesAreMergedAndANodeIsKilled() throws Exception {
-        boolean isRight = new Demo(out, 6, 1).run(java, Commands.archivedJar());
+        boolean isRight = new Demo(out, 6, 1).run(nodes);
 
         assertThat(said.toString(StandardCharsets.UTF_8)).contains("The demo ended well");
         assertThat(isRight).isTrue();
@@ -44,7 +42,7 @@ class DemoIT {
 
     @Test
     void noFileIsLostWhenItsOriginLosesItsDiskAtOnce() throws Exception {
-        assertThat(new Losses(out).run(java, Commands.archivedJar(), 4, 3))
+        assertThat(new Losses(out).run(nodes, 4, 3))
                 .as(said.toString(StandardCharsets.UTF_8))
                 .isZero();
     }

@@ -3,8 +3,9 @@ package io.filereplication.deploy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.fabric8.kubernetes.api.model.EnvVar;
+import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.FreePorts;
-import io.filereplication.commands.Commands;
+import io.filereplication.cluster.TestCluster;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.URI;
@@ -170,8 +171,8 @@ class PodsIT {
 
     private void aPodComesBackWithoutItsVolumes(Commands commands, String source) throws Exception {
         commands.kill("files-1");
-        Commands.deleteTree(commands.directory("files-1").resolve("raft"));
-        Commands.deleteTree(commands.directory("files-1").resolve("files"));
+        TestCluster.wipe(commands.directory("files-1").resolve("raft"));
+        TestCluster.wipe(commands.directory("files-1").resolve("files"));
         Process refused = start(commands, "files-1", "127.0.1.2", "--join");
         assertThat(refused.waitFor(2, TimeUnit.MINUTES)).isTrue();
         assertThat(refused.exitValue()).isEqualTo(2);

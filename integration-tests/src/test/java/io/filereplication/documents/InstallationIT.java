@@ -2,7 +2,7 @@ package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.commands.Commands;
+import io.filereplication.cluster.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -67,6 +67,7 @@ class InstallationIT {
             arguments.addAll(List.of(fr.toString(), "node", "--id", "n1", "--http", "off"));
             arguments.addAll(List.of("--peer", commands.peer("n1"), "--secrets", "environment"));
             commands.launch("n1", arguments);
+            commands.awaitWell("n1"); // without a new JVM for each attempt
             commands.await(
                     "the node is well",
                     () -> commands.run(

@@ -2,9 +2,10 @@ package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.CommandServer;
+import io.filereplication.cluster.CommandServer;
+import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.FreePorts;
-import io.filereplication.commands.Commands;
+import io.filereplication.cluster.Jvm;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -81,8 +82,7 @@ final class ShellScript implements AutoCloseable {
                 .directory(Documents.root().toFile())
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(said.toFile()));
-        // Short processes start faster without the C2 compiler and with the serial collector.
-        builder.environment().put("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC");
+        builder.environment().put("JDK_JAVA_OPTIONS", Jvm.OPTIONS);
         builder.environment().remove("JAVA_HOME");
         builder.environment().merge("PATH", programs + ":" + install(), (path, ours) -> ours + ":" + path);
         Process process = builder.start();

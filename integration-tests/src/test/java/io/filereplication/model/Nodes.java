@@ -299,16 +299,9 @@ final class Nodes {
         }
     }
 
-    /** Closes the nodes at once, because each waits a second for its connections. */
     void close() throws Exception {
-        List<Thread> closing = new ArrayList<>();
         for (int node : List.copyOf(running.keySet())) {
             closeDoors(node);
-            closing.add(new Thread(cluster.node(node)::close));
-        }
-        closing.forEach(Thread::start);
-        for (Thread thread : closing) {
-            thread.join();
         }
         cluster.close();
         TestCluster.wipe(directory);

@@ -1,5 +1,6 @@
 package io.filereplication.snapshots;
 
+import io.filereplication.cluster.Jvm;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -62,21 +63,13 @@ public final class MemberProcess {
         return java(classPath, "-XX:SharedArchiveFile=" + archive);
     }
 
-    /** The command for a test with so few JVMs that writing the archive would take longer than it saves. */
-    static List<String> javaWithoutArchive() {
-        return java(List.of(System.getProperty("java.class.path")));
-    }
-
     private static List<String> java(List<String> classPath, String... options) {
-        List<String> command = new ArrayList<>(List.of(
-                Path.of(System.getProperty("java.home"), "bin/java").toString(),
+        List<String> command = Jvm.command(
                 "-Xmx300m",
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
                 "-XX:+DisplayVMOutputToStderr",
                 "-Xlog:disable",
                 "-cp",
-                String.join(File.pathSeparator, classPath)));
+                String.join(File.pathSeparator, classPath));
         command.addAll(List.of(options));
         return command;
     }
@@ -99,7 +92,7 @@ public final class MemberProcess {
         for (String peer : List.of(args).subList(6, args.length)) {
             peers.add(parse(peer));
         }
-        SnapshotMember member = new SnapshotMember(parse(args[5]), Path.of(args[0]), SnapshotCluster.properties());
+        SnapshotMember member = new SnapshotMember(parse(args[5]), Path.of(args[0]), SnapshotCluster.settings());
         member.store = SnapshotCluster.DEFAULT_STORE;
         member.limitDownloads(OptionalLong.of(Long.parseLong(args[3])));
         member.controls.steps = step -> {
@@ -129,7 +122,7 @@ public final class MemberProcess {
         return peer.getId() + "," + peer.getAddress() + "," + peer.getDataStreamAddress();
     }
 
-    private static RaftPeer parse(String text) {
+    static RaftPeer parse(String text) {
         String[] parts = text.split(",", -1);
         return RaftPeer.newBuilder()
                 .setId(parts[0])

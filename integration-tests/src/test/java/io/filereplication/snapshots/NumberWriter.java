@@ -1,5 +1,6 @@
 package io.filereplication.snapshots;
 
+import java.io.Closeable;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.client.RaftClient;
@@ -12,7 +13,7 @@ import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.util.TimeDuration;
 
 /** Writes the numbers 1, 2, 3, … to a group. Sends each number until the group has acknowledged it, and only then the next one. */
-final class NumberWriter implements AutoCloseable {
+final class NumberWriter implements Closeable {
     private final RaftClient client;
     private volatile long acknowledged;
     private volatile boolean writing;

@@ -24,7 +24,7 @@ class OnDemandIT {
     Path directory;
 
     private SnapshotCluster start(int members) throws Exception {
-        return new SnapshotCluster(directory, Store.SQLITE).start(members);
+        return new SnapshotCluster(directory, Store.SQLITE).startWith(members);
     }
 
     @Test

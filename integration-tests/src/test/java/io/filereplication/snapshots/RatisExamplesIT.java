@@ -2,18 +2,18 @@ package io.filereplication.snapshots;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cluster.Jvm;
+import io.filereplication.cluster.Member;
+import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationPlugin;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
@@ -21,21 +21,14 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.metrics.GrpcServerMetrics;
 import org.apache.ratis.metrics.MetricRegistries;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.util.NetUtils;
-import org.apache.ratis.util.TimeDuration;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Timeout;
@@ -48,71 +41,56 @@ import org.junit.jupiter.params.provider.EnumSource;
 class RatisExamplesIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<Member> running = new ArrayList<>();
+    private TestCluster cluster;
     private int written;
 
     @TempDir
     Path directory;
 
     /** A server that is set up like those of the examples, with {@code setStateMachine}. */
-    record Member(RaftPeer peer, RaftGroupId id, RaftServer server, FileReplicationPlugin plugin) {
-        static Member start(RatisExample example, Path directory, RaftPeer peer, RaftGroup group, OptionalLong limit)
-                throws Exception {
-            RaftProperties properties = SnapshotCluster.properties();
+    static final class Server extends Member {
+        private final RatisExample example;
+        private final OptionalLong limit;
+        private FileReplicationPlugin plugin;
+        private RaftGroupId id;
+
+        Server(RatisExample example, OptionalLong limit, RaftPeer peer, Path directory, RaftProperties properties) {
+            super(peer, directory, properties);
+            this.example = example;
+            this.limit = limit;
+        }
+
+        @Override
+        public void start(RaftGroup group) throws IOException {
+            id = group.getGroupId();
+            RaftProperties own = serverProperties();
             Parameters parameters = new Parameters();
-            RaftServerConfigKeys.setStorageDir(
-                    properties,
-                    List.of(directory.resolve(peer.getId().toString()).toFile()));
-            RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-            GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-            GrpcConfigKeys.Server.setPort(
-                    properties, NetUtils.createSocketAddr(peer.getAddress()).getPort());
-            NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-            NettyConfigKeys.DataStream.setPort(
-                    properties,
-                    NetUtils.createSocketAddr(peer.getDataStreamAddress()).getPort());
-            FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
-                    .setServerId(peer.getId())
-                    .setProperties(properties)
-                    .setParameters(parameters)
-                    .setSecrets(ClusterSecrets.of("test", new byte[32]))
-                    .shipSnapshots()
-                    .build();
+            RaftConfigKeys.DataStream.setType(own, SupportedDataStreamType.NETTY);
+            StateMachine wrapped;
+            try {
+                plugin = FileReplicationPlugin.newBuilder()
+                        .setServerId(peer().getId())
+                        .setProperties(own)
+                        .setParameters(parameters)
+                        .setSecrets(TestCluster.secrets())
+                        .shipSnapshots()
+                        .build();
+                wrapped = plugin.wrap(id, example.create());
+            } catch (Exception e) {
+                throw new IOException(e);
+            }
             plugin.limitIncoming(limit, OptionalLong.empty());
-            RaftServer server = RaftServer.newBuilder()
-                    .setServerId(peer.getId())
-                    .setGroup(group)
-                    .setProperties(properties)
-                    .setParameters(parameters)
-                    .setStateMachine(plugin.wrap(group.getGroupId(), example.create()))
-                    .setOption(RaftStorage.StartupOption.RECOVER)
-                    .build();
-            server.start();
-            plugin.start(server);
-            return new Member(peer, group.getGroupId(), server, plugin);
+            plugin.start(serve(
+                    RaftServer.newBuilder()
+                            .setGroup(group)
+                            .setProperties(own)
+                            .setParameters(parameters)
+                            .setStateMachine(wrapped),
+                    plugin));
         }
 
-        RaftServer.Division division() throws IOException {
-            return server.getDivision(id);
-        }
-
-        StateMachine own() throws IOException {
-            return FileReplicationPlugin.unwrap(division().getStateMachine());
-        }
-
-        /** RATIS-2719: the server may never close. */
-        CompletableFuture<Void> stop() {
-            return CompletableFuture.runAsync(
-                            () -> {
-                                try (plugin) {
-                                    server.close();
-                                } catch (IOException e) {
-                                    throw new IllegalStateException(e);
-                                }
-                            },
-                            task -> new Thread(task).start())
-                    .orTimeout(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        StateMachine own() {
+            return FileReplicationPlugin.unwrap(division(id).getStateMachine());
         }
     }
 
@@ -124,32 +102,26 @@ class RatisExamplesIT {
 
         public static void main(String[] args) throws Exception {
             RaftGroupId id = RaftGroupId.valueOf(UUID.fromString(args[2]));
-            List<RaftPeer> peers = Stream.of(args)
-                    .skip(3)
-                    .map(peer -> peer.split(",", -1))
-                    .map(parts -> RaftPeer.newBuilder()
-                            .setId(parts[0])
-                            .setAddress(parts[1])
-                            .setDataStreamAddress(parts[2])
-                            .build())
-                    .toList();
+            List<RaftPeer> peers =
+                    Stream.of(args).skip(3).map(MemberProcess::parse).toList();
             try {
-                Member member = Member.start(
+                Server member = new Server(
                         RatisExample.valueOf(args[0]),
-                        Path.of(args[1]),
+                        OptionalLong.of(BYTES_PER_SECOND),
                         peers.get(0),
-                        RaftGroup.valueOf(id, peers),
-                        OptionalLong.of(BYTES_PER_SECOND));
+                        Path.of(args[1]),
+                        SnapshotCluster.settings());
+                member.start(RaftGroup.valueOf(id, peers));
                 SnapshotInfo before = member.own().getLatestSnapshot();
                 // On an overloaded machine, the download may be over before this thread looks.
                 await(
                         "the download begins",
                         () -> !Objects.equals(member.own().getLatestSnapshot(), before)
-                                || member.plugin()
+                                || member.plugin
                                         .snapshotDownload(id)
                                         .filter(download -> download.snapshot() != null)
                                         .isPresent());
-                member.plugin().limitIncoming(OptionalLong.of(1), OptionalLong.empty());
+                member.plugin.limitIncoming(OptionalLong.of(1), OptionalLong.empty());
                 System.out.println("downloading");
                 while (System.in.read() >= 0) {}
             } catch (Exception e) {
@@ -171,51 +143,33 @@ class RatisExamplesIT {
 
     @AfterEach
     void stop() {
-        running.stream().map(Member::stop).toList().forEach(CompletableFuture::join);
+        cluster.close();
     }
 
     @ParameterizedTest
     @EnumSource
     void aReturningMemberThatIsKilledAndANewMemberGetTheState(RatisExample example) throws Exception {
-        List<RaftPeer> peers = new ArrayList<>(
-                Stream.of("n1", "n2", "n3").map(SnapshotMember::newPeer).toList());
-        RaftGroup group = RaftGroup.valueOf(id, peers);
-        for (RaftPeer peer : peers) {
-            start(example, peer, group);
-        }
-        try (RaftClient client = RaftClient.newBuilder()
-                .setRaftGroup(group)
-                .setProperties(SnapshotCluster.properties())
-                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
-                        600, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS)))
-                .build()) {
+        Member.Kind<Server> kind =
+                (peer, home, properties) -> new Server(example, OptionalLong.empty(), peer, home, properties);
+        cluster = new TestCluster(directory, 3, SnapshotCluster.settings(), kind);
+        cluster.start();
+        try (RaftClient client = cluster.client()) {
             writeUntilPurged(example, client, 0);
-            Member away = running.stream()
-                    .filter(member -> !member.peer().getId().equals(client.getLeaderId()))
-                    .findFirst()
-                    .orElseThrow();
-            running.remove(away);
-            away.stop().join();
+            Member away = cluster.followers().get(0);
+            away.stop();
             writeUntilPurged(
-                    example,
-                    client,
-                    running.get(0).division().getRaftLog().getNextIndex() + SnapshotCluster.SNAPSHOT_EVERY);
+                    example, client, cluster.leader().logEnd(cluster.id()) + 1 + SnapshotCluster.SNAPSHOT_EVERY);
 
-            killDuringDownload(example, away.peer());
-            start(example, away.peer(), group);
+            killDuringDownload(example, away);
+            away.start(cluster.group());
             assertAllHaveTheState(example);
 
-            peers.add(SnapshotMember.newPeer("n4"));
-            start(example, peers.get(3), RaftGroup.valueOf(id));
-            assertThat(client.admin().setConfiguration(peers).isSuccess()).isTrue();
+            cluster.add(kind).start(RaftGroup.valueOf(cluster.id()));
+            cluster.setMembers(cluster.members(), List.of());
             write(example, client);
             assertAllHaveTheState(example);
             assertThat(ratisInstallCount()).isPositive();
         }
-    }
-
-    private void start(RatisExample example, RaftPeer peer, RaftGroup group) throws Exception {
-        running.add(Member.start(example, directory, peer, group, OptionalLong.empty()));
     }
 
     private void write(RatisExample example, RaftClient client) throws Exception {
@@ -223,45 +177,44 @@ class RatisExamplesIT {
     }
 
     private void writeUntilPurged(RatisExample example, RaftClient client, long index) throws Exception {
-        for (Member member : running) {
+        for (Member member : cluster.running()) {
             await("the log is purged", () -> {
                 for (int i = 0; i < 10; i++) {
                     write(example, client);
                 }
-                return member.division().getRaftLog().getStartIndex() > index + 1;
+                return member.logStart(cluster.id()) > index + 1;
             });
         }
     }
 
-    private void killDuringDownload(RatisExample example, RaftPeer peer) throws Exception {
-        List<String> command = MemberProcess.javaWithoutArchive();
-        command.addAll(List.of(
+    private void killDuringDownload(RatisExample example, Member away) throws Exception {
+        List<String> command = Jvm.command(
+                "-Xmx300m",
+                "-XX:+DisplayVMOutputToStderr",
+                "-Xlog:disable",
                 SlowMember.class.getName(),
                 example.name(),
-                directory.toString(),
-                id.getUuid().toString(),
-                MemberProcess.format(peer)));
-        running.forEach(member -> command.add(MemberProcess.format(member.peer())));
-        Process process = new ProcessBuilder(command)
-                .redirectError(ProcessBuilder.Redirect.INHERIT)
-                .start();
-        try {
-            assertThat(process.inputReader().readLine()).isEqualTo("downloading");
-        } finally {
-            process.destroyForcibly().waitFor();
-        }
+                away.directory().toString(),
+                cluster.id().getUuid().toString(),
+                MemberProcess.format(away.peer()));
+        cluster.running().forEach(member -> command.add(MemberProcess.format(member.peer())));
+        Process process = away.fork(new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT));
+        assertThat(process.inputReader().readLine()).isEqualTo("downloading");
+        away.kill();
     }
 
     private void assertAllHaveTheState(RatisExample example) {
-        for (Member member : running) {
-            await(member.peer().getId() + " has the state", () -> example.hasAll(member.own(), written));
+        for (Member member : cluster.running()) {
+            await(member.peer().getId() + " has the state", () -> example.hasAll(((Server) member).own(), written));
         }
     }
 
     /** Ratis's own metric, which exists on the leader. */
     private long ratisInstallCount() {
         return MetricRegistries.global().getMetricRegistries().stream()
-                .filter(registry -> registry.getMetricRegistryInfo().getPrefix().endsWith(id.toString())
+                .filter(registry -> registry.getMetricRegistryInfo()
+                                .getPrefix()
+                                .endsWith(cluster.id().toString())
                         && registry.getMetricRegistryInfo().getApplicationName().equals("ratis_grpc"))
                 .mapToLong(registry -> registry.counter(GrpcServerMetrics.RATIS_GRPC_INSTALL_SNAPSHOT_COUNT)
                         .getCount())

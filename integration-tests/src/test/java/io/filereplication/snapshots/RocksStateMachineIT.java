@@ -31,7 +31,7 @@ class RocksStateMachineIT {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             // Ratis streams a checkpoint while the leader takes new ones.
             RaftServerConfigKeys.Snapshot.setRetentionFileNum(cluster.properties, 3);
-            cluster.start(3, RocksStateMachineIT::withoutPlugin);
+            cluster.startWith(3, RocksStateMachineIT::withoutPlugin);
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -58,7 +58,7 @@ class RocksStateMachineIT {
     void eachStartLoadsTheNewestCheckpointAndAppliesTheRestOfTheLog() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             RaftServerConfigKeys.Snapshot.setRetentionFileNum(cluster.properties, 2);
-            cluster.start(1, RocksStateMachineIT::withoutPlugin);
+            cluster.startWith(1, RocksStateMachineIT::withoutPlugin);
             SnapshotMember member = cluster.leader();
             cluster.writer().write(3 * SnapshotCluster.SNAPSHOT_EVERY);
             for (String change : List.of("colour=red", "colour=a=b", "shape=round", "shape", "empty=")) {

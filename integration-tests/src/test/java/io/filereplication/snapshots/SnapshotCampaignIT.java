@@ -51,7 +51,7 @@ class SnapshotCampaignIT {
         isBrief = !IS_LONG && store == Store.SQLITE;
         int rounds = isBrief ? 1 : ROUNDS;
         System.out.println("Repeat these " + rounds + " rounds with -Dsnapshots.seed=" + SEED);
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
             for (int round = 1; round <= rounds; round++) {
                 long begun = System.nanoTime();

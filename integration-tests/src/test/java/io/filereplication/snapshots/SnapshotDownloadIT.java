@@ -30,7 +30,7 @@ class SnapshotDownloadIT {
     /** The leader's snapshot is too old for its own log. Ratis cannot send a newer one. */
     @Test
     void takesTheNewestSnapshotFromAnyMember() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             SnapshotMember leader = cluster.leader();
@@ -50,8 +50,8 @@ class SnapshotDownloadIT {
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
     void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile(Store store) throws Exception {
-        try (SnapshotCluster cluster =
-                new SnapshotCluster(directory, store).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store)
+                .startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.limitDownloads(SLOWLY);
@@ -79,7 +79,7 @@ class SnapshotDownloadIT {
     @EnumSource
     void theLeaderChangesDuringADownload(LogOfNewLeader kind) throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+                new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
             SnapshotMember old = cluster.leader();
             SnapshotMember away = cluster.followers().get(0);
             SnapshotMember next = cluster.followers().get(1);
@@ -195,7 +195,7 @@ class SnapshotDownloadIT {
 
     /** Starts the cluster, and returns a member in the middle of a download that stands still until its limit is removed. */
     private static SnapshotMember downloadingMember(SnapshotCluster cluster) throws Exception {
-        cluster.start(3, member -> member.controls.changingBytes = SLOW_BYTES);
+        cluster.startWith(3, member -> member.controls.changingBytes = SLOW_BYTES);
         SnapshotMember away = cluster.followerThatNeedsASnapshot();
         away.limitDownloads(OptionalLong.of(10_000));
         away.start(cluster.group());
@@ -207,7 +207,7 @@ class SnapshotDownloadIT {
     @Test
     void continuesWhenTheSourcesRestart() throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+                new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.limitDownloads(SLOWLY);

@@ -27,7 +27,7 @@ class SnapshotKillsIT {
     @ValueSource(strings = {"download", "pause", "between", "reinitialize", "reinitialized", "apply"})
     void aMemberThatIsKilledDuringAnInstallationGoesOn(String step) throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).start(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
+                new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
             cluster.writer().write(20);
             SnapshotMember killed = cluster.followerThatNeedsASnapshot();
             if (step.equals("download")) {

@@ -31,7 +31,7 @@ class SnapshotLogIT {
     @Test
     void installsTheSnapshotThatEndsWhereTheLogBegins() throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).withLargeLogFiles().start(3)) {
+                new SnapshotCluster(directory).withLargeLogFiles().startWith(3)) {
             cluster.writer().write(5);
             cluster.assertNothingLost();
             SnapshotMember away = cluster.followers().get(0);
@@ -65,7 +65,7 @@ class SnapshotLogIT {
     void aRollingRestartLeavesNobodyBehind() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).withLargeLogFiles()) {
             RaftServerConfigKeys.Snapshot.setTriggerWhenStopEnabled(cluster.properties, true);
-            cluster.start(3);
+            cluster.startWith(3);
             cluster.writer().write(20);
             cluster.assertNothingLost();
             SnapshotMember away = cluster.followers().get(0);
@@ -85,7 +85,7 @@ class SnapshotLogIT {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void aHealthyFollowerWhoseLeaderBeginsAnewGoesOn(boolean hasSnapshots) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             SnapshotMember follower = cluster.followers().get(0);
             follower.controls.skipsSnapshots = !hasSnapshots;
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
@@ -116,7 +116,7 @@ class SnapshotLogIT {
     /** The follower still applies its own log when the snapshot is complete. */
     @Test
     void installsWhileTheFollowerAppliesItsOwnLog() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             SnapshotMember away = cluster.followers().get(0);
             away.controls.skipsSnapshots = true;
             cluster.writer().write(100);
@@ -135,7 +135,7 @@ class SnapshotLogIT {
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
     void aMemberCanLeadRightAfterItsInstallation(Store store) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -154,20 +154,19 @@ class SnapshotLogIT {
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
     void entriesThatWereNeverCommittedStayLost(Store store) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).withLargeLogFiles();
-                CutOff network = new CutOff()) {
-            cluster.start(5);
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).withLargeLogFiles()) {
+            cluster.startWith(5);
             cluster.writer().write(5);
             cluster.assertNothingLost();
             SnapshotMember old = cluster.leader();
             SnapshotMember away = cluster.followers().get(0);
             long common = old.logEnd(cluster.id());
             away.stop();
-            appendInvented(cluster, old, network, 60);
+            appendInvented(cluster, old, 60);
             long tail = old.logEnd(cluster.id());
             assertThat(tail).isGreaterThan(common + 40);
             old.stop();
-            network.close();
+            cluster.reconnect();
 
             cluster.writer().write(3);
             SnapshotMember leader = cluster.leader();
@@ -192,8 +191,7 @@ class SnapshotLogIT {
     }
 
     /** Sends numbers to a leader that is cut off. It appends them to its log, and nobody else does. */
-    private static void appendInvented(SnapshotCluster cluster, SnapshotMember leader, CutOff network, int count)
-            throws IOException {
+    private static void appendInvented(SnapshotCluster cluster, SnapshotMember leader, int count) throws IOException {
         long end = leader.logEnd(cluster.id());
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(cluster.group())
@@ -202,7 +200,7 @@ class SnapshotLogIT {
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build()) {
             client.async().sendReadOnly(Message.valueOf("connects")).join();
-            network.cutOff(leader);
+            cluster.cutOff(leader);
             for (int i = 0; i < count; i++) {
                 var unused = client.async().send(Message.valueOf("invented=" + (1_000_000 + i)));
             }

@@ -1,15 +1,14 @@
 package io.filereplication.snapshots;
 
 import io.filereplication.StorageException;
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.cluster.Member;
+import io.filereplication.cluster.TestCluster;
 import io.filereplication.example.RocksStateMachine;
 import io.filereplication.plugin.FileReplicationPlugin;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -21,23 +20,18 @@ import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
-import org.apache.ratis.grpc.GrpcConfigKeys;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.util.NetUtils;
 
 /** One server, running or stopped, with a state machine of the application in each group. */
-final class SnapshotMember implements AutoCloseable {
-    private static final ClusterSecrets SECRETS = ClusterSecrets.of("test", new byte[32]);
+final class SnapshotMember extends Member {
     private static final Pattern PARTIAL = Pattern.compile(".*/partial/[0-9a-f]{64}");
-    private static final Duration CLOSE = Duration.ofSeconds(30);
 
     /** The state machines of the tests. The examples have a value for each number. */
     enum Store {
@@ -48,11 +42,7 @@ final class SnapshotMember implements AutoCloseable {
     }
 
     final NumbersStateMachine.Controls controls = new NumbersStateMachine.Controls();
-    private final RaftPeer peer;
-    private final Path directory;
-    private final RaftProperties properties;
     private final Map<RaftGroupId, StateMachine> stateMachines = new ConcurrentHashMap<>();
-    private RaftServer server;
     private FileReplicationPlugin plugin;
 
     Store store = Store.NUMBERS;
@@ -68,36 +58,7 @@ final class SnapshotMember implements AutoCloseable {
     private OptionalLong incoming = OptionalLong.empty();
 
     SnapshotMember(RaftPeer peer, Path directory, RaftProperties properties) {
-        this.peer = peer;
-        this.directory = directory;
-        this.properties = properties;
-    }
-
-    static RaftPeer newPeer(String id) {
-        return RaftPeer.newBuilder()
-                .setId(id)
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-    }
-
-    RaftPeer peer() {
-        return peer;
-    }
-
-    Path directory() {
-        return directory;
-    }
-
-    boolean isRunning() {
-        return server != null;
-    }
-
-    RaftServer server() {
-        if (server == null) {
-            throw new IllegalStateException(peer.getId() + " is not running");
-        }
-        return server;
+        super(peer, directory, properties);
     }
 
     /** Limits the bandwidth of downloads, now and after each start. Empty is unlimited. */
@@ -109,16 +70,10 @@ final class SnapshotMember implements AutoCloseable {
     }
 
     /** Starts the server with what is on its disk. A group without peers waits until the others add this member. */
-    void start(RaftGroup group) throws IOException, StorageException {
-        RaftProperties own = new RaftProperties(properties);
-        RaftServerConfigKeys.setStorageDir(own, List.of(directory.toFile()));
+    @Override
+    public void start(RaftGroup group) throws IOException {
+        RaftProperties own = serverProperties();
         RaftConfigKeys.DataStream.setType(own, SupportedDataStreamType.NETTY);
-        GrpcConfigKeys.Server.setHost(own, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(
-                own, NetUtils.createSocketAddr(peer.getAddress()).getPort());
-        NettyConfigKeys.DataStream.setHost(own, "127.0.0.1");
-        NettyConfigKeys.DataStream.setPort(
-                own, NetUtils.createSocketAddr(peer.getDataStreamAddress()).getPort());
         if (store == Store.SQLITE) {
             RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(own, false);
         }
@@ -126,26 +81,28 @@ final class SnapshotMember implements AutoCloseable {
         stateMachines.clear();
         StateMachine.Registry registry = this::newStateMachine;
         if (ships) {
-            plugin = FileReplicationPlugin.newBuilder()
-                    .setServerId(peer.getId())
-                    .setProperties(own)
-                    .setParameters(used)
-                    .setSecrets(SECRETS)
-                    .setDataStreamAddresses(addresses)
-                    .shipSnapshots()
-                    .build();
+            try {
+                plugin = FileReplicationPlugin.newBuilder()
+                        .setServerId(peer().getId())
+                        .setProperties(own)
+                        .setParameters(used)
+                        .setSecrets(TestCluster.secrets())
+                        .setDataStreamAddresses(addresses)
+                        .shipSnapshots()
+                        .build();
+            } catch (StorageException e) {
+                throw new IOException(e);
+            }
             plugin.limitIncoming(incoming, OptionalLong.empty());
             registry = store == Store.SQLITE ? registry : plugin.registry(registry);
         }
-        server = RaftServer.newBuilder()
-                .setServerId(peer.getId())
-                .setGroup(omitsAddresses ? withoutAddresses(group) : group)
-                .setProperties(own)
-                .setParameters(used)
-                .setStateMachineRegistry(registry)
-                .setOption(RaftStorage.StartupOption.RECOVER)
-                .build();
-        server.start();
+        RaftServer server = serve(
+                RaftServer.newBuilder()
+                        .setGroup(omitsAddresses ? withoutAddresses(group) : group)
+                        .setProperties(own)
+                        .setParameters(used)
+                        .setStateMachineRegistry(registry),
+                plugin == null ? () -> {} : plugin);
         if (plugin != null) {
             plugin.start(server);
         }
@@ -166,7 +123,7 @@ final class SnapshotMember implements AutoCloseable {
         StateMachine made = switch (store) {
             case NUMBERS -> new NumbersStateMachine(controls);
             case ROCKS -> new RocksStateMachine();
-            case SQLITE -> new ControlledSqlite(plugin, Path.of(directory + "-sqlite", group.toString()), controls);
+            case SQLITE -> new ControlledSqlite(plugin, Path.of(directory() + "-sqlite", group.toString()), controls);
         };
         stateMachines.put(group, made);
         return made;
@@ -188,29 +145,8 @@ final class SnapshotMember implements AutoCloseable {
                 : numbers(group).installed();
     }
 
-    RaftServer.Division division(RaftGroupId group) {
-        try {
-            return server().getDivision(group);
-        } catch (IOException e) {
-            throw new IllegalStateException(e);
-        }
-    }
-
-    boolean leads(RaftGroupId group) {
-        return isRunning() && division(group).getInfo().isLeaderReady();
-    }
-
     long applied(RaftGroupId group) {
         return stateMachine(group).getLastAppliedTermIndex().getIndex();
-    }
-
-    /** First index that this member's log has. */
-    long logStart(RaftGroupId group) {
-        return division(group).getRaftLog().getStartIndex();
-    }
-
-    long logEnd(RaftGroupId group) {
-        return division(group).getRaftLog().getNextIndex() - 1;
     }
 
     /** Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it has passed this number. */
@@ -219,14 +155,14 @@ final class SnapshotMember implements AutoCloseable {
         command.addAll(List.of(
                 "-Dsnapshots.store=" + store,
                 // A killed process cannot delete the native libraries of SQLite and RocksDB.
-                "-Djava.io.tmpdir=" + directory.getParent(),
+                "-Djava.io.tmpdir=" + directory().getParent(),
                 MemberProcess.class.getName(),
-                directory.toString(),
+                directory().toString(),
                 lastStep,
                 Long.toString(lastNumber),
                 Long.toString(incoming.orElse(Long.MAX_VALUE)),
                 group.getGroupId().getUuid().toString(),
-                MemberProcess.format(peer)));
+                MemberProcess.format(peer())));
         group.getPeers().forEach(member -> command.add(MemberProcess.format(member)));
         return new ProcessBuilder(command)
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
@@ -244,7 +180,7 @@ final class SnapshotMember implements AutoCloseable {
 
     /** Some bytes of a snapshot's file are here, but not all of them. */
     boolean isDownloading() throws IOException {
-        try (Stream<Path> files = Files.walk(directory)) {
+        try (Stream<Path> files = Files.walk(directory())) {
             return files.anyMatch(file ->
                     PARTIAL.matcher(file.toString()).matches() && file.toFile().length() > 0);
         } catch (UncheckedIOException e) {
@@ -258,7 +194,7 @@ final class SnapshotMember implements AutoCloseable {
             return numbers(group).state();
         }
         if (!value(group, "invented").isEmpty()) {
-            throw new AssertionError(peer.getId() + " has applied an entry that was never committed");
+            throw new AssertionError(id() + " has applied an entry that was never committed");
         }
         long last = 0;
         long gaps = 0;
@@ -282,61 +218,20 @@ final class SnapshotMember implements AutoCloseable {
                 .toStringUtf8();
     }
 
-    /** Closes the server like a process that ends without a last snapshot. */
-    void stop() {
-        RaftServer running = server;
-        FileReplicationPlugin used = plugin;
-        server = null;
+    @Override
+    public void stop() {
+        super.stop();
         plugin = null;
-        if (running == null) {
-            return;
-        }
-        // RATIS-2719: close may hang for ever.
-        Thread closer = new Thread(
-                () -> {
-                    try {
-                        running.close();
-                        if (used != null) {
-                            used.close();
-                        }
-                    } catch (IOException e) {
-                        throw new IllegalStateException("Server " + peer.getId() + " was not closed", e);
-                    }
-                },
-                "close-" + peer.getId());
-        closer.setDaemon(true);
-        closer.start();
-        try {
-            closer.join(CLOSE.toMillis());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-        if (closer.isAlive()) {
-            throw new IllegalStateException("Server " + peer.getId() + " does not end: "
-                    + List.of(closer.getStackTrace()).stream().limit(8).toList());
-        }
-    }
-
-    String describe(RaftGroupId group) {
-        if (!isRunning()) {
-            return peer.getId() + " stopped";
-        }
-        try {
-            StateMachine machine = stateMachine(group);
-            return peer.getId() + " " + division(group).getInfo().getCurrentRole() + " term "
-                    + division(group).getInfo().getCurrentTerm() + " log " + logStart(group) + ".." + logEnd(group)
-                    + " applied " + applied(group) + " snapshot "
-                    + (machine.getLatestSnapshot() == null
-                            ? "none"
-                            : machine.getLatestSnapshot().getTermIndex())
-                    + " state " + state(group);
-        } catch (RuntimeException e) {
-            return peer.getId() + " " + e;
-        }
     }
 
     @Override
-    public void close() {
-        stop();
+    public String describe(RaftGroupId group) {
+        try {
+            SnapshotInfo snapshot = stateMachine(group).getLatestSnapshot();
+            return super.describe(group) + " applied " + applied(group) + " snapshot "
+                    + (snapshot == null ? "none" : snapshot.getTermIndex()) + " state " + state(group);
+        } catch (RuntimeException e) {
+            return super.describe(group) + " " + e;
+        }
     }
 }

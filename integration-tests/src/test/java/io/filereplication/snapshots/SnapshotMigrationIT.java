@@ -36,7 +36,7 @@ class SnapshotMigrationIT {
     void aRunningClusterSwitchesThePluginOnAndOffAgain(@TempDir Path directory) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             RaftConfigKeys.Rpc.setType(cluster.properties, new OwnGrpc());
-            cluster.start(3, member -> {
+            cluster.startWith(3, member -> {
                 member.ships = false;
                 member.omitsAddresses = true;
             });

@@ -31,7 +31,7 @@ class SnapshotsIT {
     @ParameterizedTest
     @EnumSource
     void aFollowerThatWasAwayCatchesUp(Store store) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -45,7 +45,7 @@ class SnapshotsIT {
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
     void aNewMemberJoinsWhileWritesGoOn(Store store) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
             SnapshotMember added = cluster.newMember();
             added.start(RaftGroup.valueOf(cluster.id()));
@@ -60,7 +60,7 @@ class SnapshotsIT {
     @Test
     void aNewMemberNeedsNoSnapshotIfTheLogIsWhole() throws Exception {
         try (SnapshotCluster cluster =
-                new SnapshotCluster(directory).start(3, member -> member.controls.skipsSnapshots = true)) {
+                new SnapshotCluster(directory).startWith(3, member -> member.controls.skipsSnapshots = true)) {
             cluster.writer().write(60);
             SnapshotMember added = cluster.newMember();
             added.start(RaftGroup.valueOf(cluster.id()));
@@ -73,7 +73,7 @@ class SnapshotsIT {
     @ParameterizedTest
     @EnumSource(names = {"ROCKS", "SQLITE"})
     void readersSeeTheOldStateUntilTheNewOneIsComplete(Store store) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             away.start(cluster.group());
@@ -91,7 +91,7 @@ class SnapshotsIT {
 
     @Test
     void aListenerInstallsASnapshot() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<SnapshotMember> voters = cluster.members();
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
             SnapshotMember listener = cluster.newMember();
@@ -117,7 +117,8 @@ class SnapshotsIT {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void membersWithDifferentSettingsHeal(boolean othersShip) throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3, member -> member.ships = othersShip)) {
+        try (SnapshotCluster cluster =
+                new SnapshotCluster(directory).startWith(3, member -> member.ships = othersShip)) {
             cluster.writer().write(20);
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
             long before = away.numbers(cluster.id()).state().last();
@@ -138,7 +139,7 @@ class SnapshotsIT {
 
     @Test
     void severalGroupsInstallAtTheSameTime() throws Exception {
-        try (SnapshotCluster cluster = new SnapshotCluster(directory).start(3)) {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<RaftGroupId> groups = List.of(cluster.id(), cluster.addGroup(), cluster.addGroup());
             for (RaftGroupId group : groups) {
                 cluster.writer(group).write(5);
@@ -165,7 +166,7 @@ class SnapshotsIT {
     void shipsOverMutualTls() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         try (SnapshotCluster cluster = new SnapshotCluster(directory)
-                .start(
+                .startWith(
                         3,
                         member -> member.parameters = () ->
                                 certificates.mutualTls(member.peer().getId().toString()))) {

@@ -1,16 +1,15 @@
 package io.filereplication.campaign;
 
 import io.filereplication.campaign.Machine.Entry;
-import io.filereplication.campaign.Network.Fault;
 import io.filereplication.campaign.Network.Link;
-import io.filereplication.campaign.Network.Outage;
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.cluster.FaultyProxy.Outage;
+import io.filereplication.cluster.Member;
 import io.filereplication.cluster.S3Connection;
+import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,8 +20,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -30,19 +27,18 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * Six machines with real nodes in this JVM, and the network between them. Only the operator's thread uses it.
+ * A {@link TestCluster} of six machines, and the network between them. Only the operator's thread uses it.
  *
  * <p>Each node is started with its own links as the addresses of the others. It reaches a member that is newer than its list over the link
  * that the group's configuration names, so a fault of one link can hit more than two nodes.
  */
-final class Cluster implements AutoCloseable {
+final class Machines implements AutoCloseable {
     static final int MIN_VOTERS = 3;
     static final int MAX_VOTERS = 5;
     /** Log entries between two snapshots. */
@@ -50,30 +46,30 @@ final class Cluster implements AutoCloseable {
     /** The source of the links that a node names as its own addresses. */
     private static final int ANYWHERE = 0;
 
-    private static final ClusterSecrets SECRETS =
-            ClusterSecrets.of("campaign", "the secret of all nodes of the campaign".getBytes(StandardCharsets.UTF_8));
-
     final Network network = new Network();
     final Duration electionTimeout;
     private final AtomicReference<Ledger> ledger = new AtomicReference<>(new Ledger());
     final Workload.Shared clients = new Workload.Shared(ledger::get);
 
-    private final RaftGroupId group = RaftGroupId.randomId();
+    private final TestCluster cluster;
     private final Random seeds;
     private final Path s3Keys;
     private final List<Machine> machines = new ArrayList<>();
-    private final Map<Link, Integer> ports = new HashMap<>();
     /** The lists that nodes were started with, oldest first. Each gives the machine of an id. */
     private final List<Map<String, Integer>> lists = new ArrayList<>();
 
     private final Map<Machine, Map<String, Integer>> listOf = new HashMap<>();
 
-    Cluster(Path directory, Duration electionTimeout, long seed) throws IOException {
+    Machines(Path directory, Duration electionTimeout, long seed) throws IOException {
         this.electionTimeout = electionTimeout;
         this.seeds = new Random(seed);
         this.s3Keys = S3Connection.writeKeys(directory.resolve("s3-keys"));
-        for (int number = 1; number <= MAX_VOTERS + 1; number++) {
-            machines.add(new Machine(number, directory.resolve("machine-" + number)));
+        cluster = new TestCluster(directory, 0);
+        for (int i = 0; i <= MAX_VOTERS; i++) {
+            Machine machine = cluster.add((peer, disk, shared) -> new Machine(machines.size() + 1, peer, disk, shared));
+            Files.createDirectories(machine.storageRoot());
+            Files.createDirectories(machine.raftDirectory());
+            machines.add(machine);
         }
     }
 
@@ -163,14 +159,10 @@ final class Cluster implements AutoCloseable {
         list.forEach((id, number) -> peers.add(peer(machine.number, id, number)));
         Entry entry = machine.entry();
         boolean isListed = entry == Entry.LISTED || entry == Entry.LISTED_AND_JOINING;
-        return FileReplicationNode.newBuilder()
+        return machine.nodeBuilder(RaftGroup.valueOf(cluster.id(), isListed ? peers : List.of()))
                 .setPeer(peer(ANYWHERE, machine.id(), machine.number))
-                .setGroup(RaftGroup.valueOf(group, isListed ? peers : List.of()))
                 .setAddresses(peers)
                 .setJoining(entry == Entry.JOINING || entry == Entry.LISTED_AND_JOINING)
-                .setStorageRoot(machine.storageRoot())
-                .setRaftDirectory(machine.raftDirectory())
-                .setSecrets(SECRETS)
                 .setFilter(machine.filter())
                 .setProperties(properties(machine));
     }
@@ -183,37 +175,33 @@ final class Cluster implements AutoCloseable {
     private RaftPeer peer(int from, String id, int to) {
         return RaftPeer.newBuilder()
                 .setId(id)
-                .setAddress(network.address(new Link(from, to, false), port(to, false)))
-                .setDataStreamAddress(network.address(new Link(from, to, true), port(to, true)))
+                .setAddress(network.address(
+                        new Link(from, to, false), cluster.peer(to).getAddress()))
+                .setDataStreamAddress(network.address(
+                        new Link(from, to, true), cluster.peer(to).getDataStreamAddress()))
                 .build();
     }
 
-    private int port(int machine, boolean isForFiles) {
-        return ports.computeIfAbsent(new Link(ANYWHERE, machine, isForFiles), unused -> FreePorts.next());
-    }
-
     private RaftProperties properties(Machine machine) {
-        RaftProperties properties = new RaftProperties();
-        GrpcConfigKeys.Server.setPort(properties, port(machine.number, false));
-        NettyConfigKeys.DataStream.setPort(properties, port(machine.number, true));
+        RaftProperties properties = TestCluster.properties();
+        GrpcConfigKeys.Server.setPort(properties, Member.port(machine.peer().getAddress()));
+        NettyConfigKeys.DataStream.setPort(
+                properties, Member.port(machine.peer().getDataStreamAddress()));
         TimeDuration timeout = TimeDuration.valueOf(electionTimeout.toMillis(), TimeUnit.MILLISECONDS);
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, timeout);
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, timeout.multiply(2));
         // By default, a leader that has stepped down does not campaign for 10 s.
         RaftServerConfigKeys.LeaderElection.setLeaderStepDownWaitTime(properties, timeout.multiply(2));
-        // Small segments, because Ratis can purge only closed ones.
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("2KB"));
         RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf("2KB"));
         RaftServerConfigKeys.Log.Appender.setBufferByteLimit(properties, SizeInBytes.valueOf("128KB"));
         RaftServerConfigKeys.Log.setWriteBufferSize(properties, SizeInBytes.valueOf("256KB"));
-        RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
-        RaftServerConfigKeys.Log.setPurgePreservationLogNum(properties, 0);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, SNAPSHOT_ENTRIES);
         return properties;
     }
 
     void stop(List<Machine> stopped) throws IOException, InterruptedException {
-        together(stopped, Machine::stop);
+        TestCluster.together(stopped, Machine::stop);
     }
 
     /**
@@ -223,10 +211,10 @@ final class Cluster implements AutoCloseable {
     void kill(List<Machine> killed) throws IOException, InterruptedException {
         List<Machine> running = killed.stream().filter(Machine::isRunning).toList();
         running.forEach(machine -> machine.process().workload().end());
-        Outage outage =
-                network.inject(Fault.RESET, running.stream().map(this::linksOf).reduce(link -> false, Predicate::or));
-        together(running, Machine::crash);
-        network.mend(outage);
+        Network.Cut cut =
+                network.inject(Outage.RESET, running.stream().map(this::linksOf).reduce(link -> false, Predicate::or));
+        TestCluster.together(running, Machine::crash);
+        network.mend(cut);
     }
 
     private Predicate<Link> linksOf(Machine machine) {
@@ -237,40 +225,16 @@ final class Cluster implements AutoCloseable {
         return link -> link.from() == machine.number || link.to() == machine.number || unlisted.contains(link.to());
     }
 
-    private interface Shutdown {
-        void run(Machine machine) throws IOException, InterruptedException;
-    }
-
-    /** Ratis waits more than a second while it closes a server. */
-    private static void together(List<Machine> machines, Shutdown shutdown) throws IOException, InterruptedException {
-        List<FutureTask<Void>> tasks = new ArrayList<>();
-        for (Machine machine : machines) {
-            FutureTask<Void> task = new FutureTask<>(() -> {
-                shutdown.run(machine);
-                return null;
-            });
-            tasks.add(task);
-            new Thread(task, "campaign-shutdown-" + machine).start();
-        }
-        for (FutureTask<Void> task : tasks) {
-            try {
-                task.get();
-            } catch (ExecutionException e) {
-                throw new IOException("A node did not shut down", e.getCause());
-            }
-        }
-    }
-
     @Override
-    public void close() throws IOException, InterruptedException {
+    public void close() {
         network.mend();
         try (network) {
-            stop(machines);
+            cluster.close();
         }
     }
 
     @Override
     public String toString() {
-        return group.toString();
+        return cluster.id().toString();
     }
 }

@@ -1,4 +1,4 @@
-package io.filereplication.cli;
+package io.filereplication.cluster;
 
 import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
@@ -43,7 +43,7 @@ public final class CommandServer {
                 .getLocation()
                 .getPath();
         Files.writeString(directory.resolve("classes"), classes);
-        Files.writeString(directory.resolve("real-java"), System.getProperty("java.home") + "/bin/java");
+        Files.writeString(directory.resolve("real-java"), Jvm.java().toString());
         return script;
     }
 

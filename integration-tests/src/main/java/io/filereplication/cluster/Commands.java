@@ -1,15 +1,12 @@
-package io.filereplication.commands;
+package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cli.CommandServer;
-import io.filereplication.cluster.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -18,24 +15,22 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.thirdparty.com.google.protobuf.Struct;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.apache.ratis.thirdparty.com.google.protobuf.util.JsonFormat;
 import org.awaitility.Awaitility;
-import org.awaitility.core.ConditionTimeoutException;
 
 /**
- * Runs nodes and commands like a user, with the command-line jar, in a directory of the test. Nodes are processes. Commands run in a
+ * Runs {@code fr} like a user, in a directory of the test. Nodes are the forked members of a {@link TestCluster}. Commands run in a
  * {@link CommandServer}, except those that {@link #command} describes. {@link #close} ends all nodes. Every wait has a timeout.
  */
 public final class Commands implements AutoCloseable {
     /** The default group, {@code files}. */
-    static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
+    public static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
 
-    /** Longest wait for a state of the cluster. It covers an election on a busy machine with two processors. */
-    private static final Duration TIMEOUT = Duration.ofMinutes(5);
-
+    private static final Duration TIMEOUT = TestCluster.LONG_TIMEOUT;
     private static final Duration POLL = Duration.ofMillis(200);
 
     /** Longest time that one command may take. */
@@ -49,9 +44,8 @@ public final class Commands implements AutoCloseable {
     private final List<String> javaOptions;
 
     private final Path built;
-    private final Map<String, Process> nodes = new LinkedHashMap<>();
+    private final TestCluster cluster;
     private final List<Process> begun = new ArrayList<>();
-    private final Map<String, String> addresses = new LinkedHashMap<>();
     private final Map<String, String> environment = new LinkedHashMap<>();
     private final AtomicInteger commands = new AtomicInteger();
 
@@ -60,16 +54,17 @@ public final class Commands implements AutoCloseable {
         this(home, ClassArchive.options(builtJar()));
     }
 
-    Commands(Path home, List<String> javaOptions) throws IOException, InterruptedException {
+    /** Starts the JVMs with these options, instead of those for the {@link ClassArchive}. */
+    public Commands(Path home, List<String> javaOptions) throws IOException, InterruptedException {
         this.home = home;
+        cluster = new TestCluster(home, 0);
         this.javaOptions = javaOptions;
         built = builtJar();
         jar = built;
         servers = Files.createDirectory(home.resolve("command-servers"));
         warmJava = CommandServer.install(servers);
         environment.put("LC_ALL", "C.UTF-8");
-        // Short processes start faster without the C2 compiler and with the serial collector.
-        environment.put("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC");
+        environment.put("JDK_JAVA_OPTIONS", Jvm.OPTIONS);
         run("secret", "generate", home.resolve("secret").toString()).succeeds();
     }
 
@@ -102,6 +97,15 @@ public final class Commands implements AutoCloseable {
         environment.merge("JDK_JAVA_OPTIONS", option, (options, more) -> options + " " + more);
     }
 
+    public Path home() {
+        return home;
+    }
+
+    /** The state of all nodes, with the ends of their logs. */
+    public String describe() {
+        return cluster.describe();
+    }
+
     /** The directory of node {@code id}. It contains the published files in {@code files} and the node's output in {@code log}. */
     public Path directory(String id) {
         return home.resolve(id);
@@ -116,7 +120,7 @@ public final class Commands implements AutoCloseable {
      * The names in the directory {@code sm} or {@code current} of the Raft storage of node {@code id}. Unlike {@link Files#walk}, this
      * does not fail if the node deletes a file meanwhile.
      */
-    List<String> inRaftStorage(String id, String directory) throws IOException {
+    public List<String> inRaftStorage(String id, String directory) throws IOException {
         try (Stream<Path> files = Files.list(directory(id).resolve("raft/" + GROUP + "/" + directory))) {
             return files.map(file -> file.getFileName().toString()).toList();
         }
@@ -129,7 +133,8 @@ public final class Commands implements AutoCloseable {
 
     /** {@code ID=HOST:RAFT_PORT:STREAM_PORT}, with free loopback ports that stay the same. */
     public String peer(String id) {
-        return addresses.computeIfAbsent(id, unused -> id + "=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next());
+        RaftPeer peer = cluster.member(id).peer();
+        return id + "=" + peer.getAddress() + ":" + Member.port(peer.getDataStreamAddress());
     }
 
     /** Starts the nodes {@code ids} as the first members of one group, and waits until each has a leader and all files. */
@@ -142,13 +147,16 @@ public final class Commands implements AutoCloseable {
 
     /** Starts the nodes {@code ids} as the first members of one group. Does not wait for a leader, because {@code put} does. */
     public void startMembers(String... ids) throws IOException {
-        List<String> peers = new ArrayList<>();
         for (String id : ids) {
-            peers.addAll(List.of("--peer", peer(id)));
+            startAmong(List.of(ids), id);
         }
-        for (String id : ids) {
-            start(id, peers.toArray(String[]::new));
-        }
+    }
+
+    /** Starts node {@code id} with the addresses of {@code peers}, and these arguments. */
+    public void startAmong(List<String> peers, String id, String... arguments) throws IOException {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        peers.forEach(peer -> all.addAll(List.of("--peer", peer(peer))));
+        start(id, all.toArray(String[]::new));
     }
 
     /** Starts node {@code id} with these arguments besides its directory, id and secret. Does not wait. */
@@ -172,17 +180,15 @@ public final class Commands implements AutoCloseable {
     public Process launch(String id, List<String> command) throws IOException {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().putAll(environment);
-        builder.redirectOutput(
-                ProcessBuilder.Redirect.appendTo(directory(id).resolve("log").toFile()));
-        Process process = builder.start();
-        nodes.put(id, process);
-        return process;
+        Member member = cluster.member(id);
+        return member.fork(builder.redirectOutput(
+                ProcessBuilder.Redirect.appendTo(member.log().toFile())));
     }
 
     /** The full command that runs the jar with these arguments, as a process of its own. */
     public List<String> command(List<String> arguments) {
         List<String> command = new ArrayList<>();
-        command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
+        command.add(Jvm.java().toString());
         if (jar.equals(built)) {
             command.addAll(javaOptions);
         }
@@ -194,23 +200,13 @@ public final class Commands implements AutoCloseable {
     }
 
     /** Ends node {@code id} with SIGTERM and waits for its exit. */
-    public void stop(String id) throws InterruptedException {
-        Process process = nodes.remove(id);
-        process.destroy();
-        awaitEnd(process, id);
+    public void stop(String id) {
+        cluster.member(id).stop();
     }
 
     /** Ends node {@code id} with SIGKILL and waits for its exit. */
-    public void kill(String id) throws InterruptedException {
-        Process process = nodes.remove(id);
-        process.destroyForcibly();
-        awaitEnd(process, id);
-    }
-
-    private void awaitEnd(Process process, String id) throws InterruptedException {
-        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS))
-                .as("%s has ended", id)
-                .isTrue();
+    public void kill(String id) {
+        cluster.member(id).kill();
     }
 
     /** Runs a command of node {@code id}: {@code on("n1", "put", "a", "b")}. */
@@ -276,46 +272,18 @@ public final class Commands implements AutoCloseable {
     }
 
     public void await(String what, Callable<Boolean> condition) {
-        try {
-            Awaitility.await(what).atMost(TIMEOUT).pollInterval(POLL).until(condition);
-        } catch (ConditionTimeoutException e) {
-            throw new AssertionError(e.getMessage() + endsOfLogs(), e);
-        }
-    }
-
-    /** The logs are deleted with the test's directory, so a failure quotes them. */
-    private String endsOfLogs() {
-        StringBuilder ends = new StringBuilder();
-        for (String id : nodes.keySet()) {
-            ends.append("\n\nThe log of ").append(id).append(" ends with:\n");
-            try {
-                String log = Files.readString(directory(id).resolve("log"));
-                ends.append(log, Math.max(0, log.length() - 4_000), log.length());
-            } catch (IOException e) {
-                ends.append(e);
-            }
-        }
-        return ends.toString();
-    }
-
-    public static void deleteTree(Path top) throws IOException {
-        try (Stream<Path> files = Files.walk(top)) {
-            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(file);
-            }
-        }
+        cluster.await(Awaitility.await(what).atMost(TIMEOUT).pollInterval(POLL), condition);
     }
 
     @Override
     public void close() throws IOException, InterruptedException {
         CommandServer.endAll(servers);
         begun.forEach(Process::destroyForcibly);
-        nodes.values().forEach(Process::destroyForcibly);
-        for (Map.Entry<String, Process> node : nodes.entrySet()) {
-            awaitEnd(node.getValue(), node.getKey());
-        }
+        cluster.close();
         for (Process command : begun) {
-            awaitEnd(command, "a command");
+            assertThat(command.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS))
+                    .as("a command has ended")
+                    .isTrue();
         }
     }
 

@@ -1,6 +1,5 @@
-package io.filereplication.commands;
+package io.filereplication.cluster;
 
-import io.filereplication.cluster.FreePorts;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -36,22 +35,17 @@ final class ClassArchive {
                 && Files.getLastModifiedTime(archive).compareTo(Files.getLastModifiedTime(jar)) > 0;
     }
 
-    /** Runs two nodes. One writes the classes that it has used when it ends. */
+    /** Runs two nodes with TLS and HTTP. One writes the classes that it has used when it ends. */
     private static void write(Path archive) throws IOException, InterruptedException {
         Path home = Files.createTempDirectory("node-classes");
         Path written = home.resolve("archive");
+        List<String> ids = List.of("n1", "n2");
+        String tls = "-Dnode.tls=secret";
         try (Commands commands = new Commands(home, List.of())) {
-            commands.start("n2", "--peer", commands.peer("n1"), "--peer", commands.peer("n2"));
+            commands.startAmong(ids, "n2", tls);
             commands.javaOption("-XX:ArchiveClassesAtExit=" + written);
-            commands.start(
-                    "n1",
-                    "--peer",
-                    commands.peer("n1"),
-                    "--peer",
-                    commands.peer("n2"),
-                    "--http",
-                    "127.0.0.1:" + FreePorts.next());
-            for (String id : List.of("n1", "n2")) {
+            commands.startAmong(ids, "n1", tls, "--http", "127.0.0.1:" + FreePorts.next());
+            for (String id : ids) {
                 commands.awaitWell(id);
                 commands.on(id, "put", home.resolve("secret").toString(), id).succeeds();
             }
@@ -61,7 +55,7 @@ final class ClassArchive {
             }
             Files.move(written, archive, StandardCopyOption.REPLACE_EXISTING);
         } finally {
-            Commands.deleteTree(home);
+            TestCluster.wipe(home);
         }
     }
 }

@@ -1,0 +1,31 @@
+package io.filereplication.cluster;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/** The command lines of the JVMs that tests start. */
+public final class Jvm {
+    /**
+     * Options that save processor time in a short process: no C2 compiler, no parallel collector, fewer page faults, and no full collection
+     * while classes are loaded.
+     */
+    public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
+            + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn32m";
+
+    private Jvm() {}
+
+    /** The program {@code java} of this process. */
+    public static Path java() {
+        return Path.of(System.getProperty("java.home"), "bin", "java");
+    }
+
+    /** The command with {@link #OPTIONS}, this process's class path, and then {@code arguments}. The caller may add more. */
+    public static List<String> command(String... arguments) {
+        List<String> command = new ArrayList<>(List.of(java().toString()));
+        command.addAll(List.of(OPTIONS.split(" ", -1)));
+        command.addAll(List.of("-cp", System.getProperty("java.class.path")));
+        command.addAll(List.of(arguments));
+        return command;
+    }
+}
