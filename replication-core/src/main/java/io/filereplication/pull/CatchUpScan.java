@@ -63,7 +63,8 @@ final class CatchUpScan {
         }
         boolean isWaiting = pass != null && !pass.canProceed(capacity());
         // While no pull may start, only a new scan can find files to remove.
-        if (pass != null && (schedule.due() == Due.RESTART || (schedule.due() == Due.SCAN && isWaiting && pulls.isStopped()))) {
+        if (pass != null
+                && (schedule.due() == Due.RESTART || (schedule.due() == Due.SCAN && isWaiting && pulls.isStopped()))) {
             abandon();
         }
         if (pass == null ? schedule.due() != Due.NOTHING : !isWaiting) {
@@ -175,7 +176,12 @@ final class CatchUpScan {
         finishedScans++;
         schedule.onFinished(Duration.ofNanos(spentNanos), readiness.scanFinished());
         if (enqueued > 0) {
-            parts.log().info(LOG, "a scan of the manifest finished: {} entries, {} files are missing here", scanned, enqueued);
+            parts.log()
+                    .info(
+                            LOG,
+                            "a scan of the manifest finished: {} entries, {} files are missing here",
+                            scanned,
+                            enqueued);
         } else {
             LOG.debug("Scan finished: {} entries", scanned);
         }

@@ -78,7 +78,14 @@ final class HoldRequests {
 
         Item(NodeId requester, FileToHold file) {
             entry = new FileEntry(
-                    file.path(), file.sha256(), file.sizeBytes(), requester, Instant.EPOCH, file.attributes(), UNREGISTERED, UNREGISTERED);
+                    file.path(),
+                    file.sha256(),
+                    file.sizeBytes(),
+                    requester,
+                    Instant.EPOCH,
+                    file.attributes(),
+                    UNREGISTERED,
+                    UNREGISTERED);
             mayTrust = file.mayTrust();
         }
 
@@ -101,12 +108,15 @@ final class HoldRequests {
     List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
         List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
         // The current round is unknown until this process's writer session is open.
-        List<Item> verified = parts.manifest().isSettled() ? owner.call(() -> pulls.isStopped() ? null : lookUp(items)) : null;
+        List<Item> verified =
+                parts.manifest().isSettled() ? owner.call(() -> pulls.isStopped() ? null : lookUp(items)) : null;
         if (verified == null) {
             return Collections.nCopies(files.size(), HoldAnswer.BUSY);
         }
         owner.workHere(() -> {
-            items.stream().filter(item -> item.isOpen() && !willKeep(item.entry)).forEach(item -> item.response = HoldAnswer.NOT_WANTED);
+            items.stream()
+                    .filter(item -> item.isOpen() && !willKeep(item.entry))
+                    .forEach(item -> item.response = HoldAnswer.NOT_WANTED);
             promise(items.stream().filter(item -> item.mayTrust).toList(), true);
             promise(verified, false);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
@@ -152,12 +162,15 @@ final class HoldRequests {
     private boolean willKeep(FileEntry entry) {
         FileEntry present = parts.manifest().get(entry.path());
         return parts.selection().wants(entry)
-                || (present != null && present.hasContentOf(entry) && parts.selection().isOwn(present));
+                || (present != null
+                        && present.hasContentOf(entry)
+                        && parts.selection().isOwn(present));
     }
 
     private void promise(List<Item> items, boolean mayLink) {
         List<Item> open = items.stream().filter(Item::isOpen).toList();
-        List<@Nullable HoldAnswer> responses = PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayLink);
+        List<@Nullable HoldAnswer> responses =
+                PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayLink);
         for (int i = 0; i < open.size(); i++) {
             open.get(i).response = responses.get(i);
         }
@@ -165,7 +178,10 @@ final class HoldRequests {
 
     /** Gives each file a pull. Returns the job of the small files if they are few, or null. On the owner. */
     private Pulls.@Nullable Started begin(List<Item> missing) {
-        boolean isBatch = Chain.isRelayed(missing.stream().filter(Item::isSmall).mapToLong(item -> item.entry.sizeBytes()).sum());
+        boolean isBatch = Chain.isRelayed(missing.stream()
+                .filter(Item::isSmall)
+                .mapToLong(item -> item.entry.sizeBytes())
+                .sum());
         List<Hold> direct = new ArrayList<>();
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
@@ -189,7 +205,11 @@ final class HoldRequests {
     }
 
     private void awaitBatches(List<Item> items) throws InterruptedException {
-        List<Hold> batch = items.stream().filter(Item::isSmall).map(item -> item.hold).filter(Objects::nonNull).toList();
+        List<Hold> batch = items.stream()
+                .filter(Item::isSmall)
+                .map(item -> item.hold)
+                .filter(Objects::nonNull)
+                .toList();
         long begun = parts.nanoTime();
         Duration pause = Duration.ZERO;
         while (owner.read(() -> batch.stream().anyMatch(hold -> hold.outcome == null))
@@ -229,7 +249,8 @@ final class HoldRequests {
     private HoldAnswer fetching(Item item, @Nullable Hold hold) {
         try {
             long hashed = hold == null ? 0 : hold.hashedBytes.get();
-            return HoldAnswer.fetching(item.isSmall() ? 0 : hashed + parts.files().received(item.entry));
+            return HoldAnswer.fetching(
+                    item.isSmall() ? 0 : hashed + parts.files().received(item.entry));
         } catch (StorageException e) {
             LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
             return HoldAnswer.fetching(0);

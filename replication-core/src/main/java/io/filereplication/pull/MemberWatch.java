@@ -68,7 +68,8 @@ final class MemberWatch {
             onChanged();
         } else if (next == Check.NONE && arePullsWaiting.getAsBoolean()) {
             next = Check.SCHEDULED;
-            parts.owner().after(parts.config().initialBackoff(), () -> next = next == Check.SCHEDULED ? Check.POLL : next);
+            parts.owner()
+                    .after(parts.config().initialBackoff(), () -> next = next == Check.SCHEDULED ? Check.POLL : next);
         }
     }
 

@@ -62,7 +62,8 @@ public final class PinnedFiles implements AutoCloseable {
             pulls.offer(entry, Occasion.VIEW);
         }
         return pull == null
-                || !(pull.findings.isUnavailable() || pull.hasFailed(parts.config().attempts()))
+                || !(pull.findings.isUnavailable()
+                        || pull.hasFailed(parts.config().attempts()))
                 || parts.isRegistered(entry);
     }
 
@@ -70,7 +71,10 @@ public final class PinnedFiles implements AutoCloseable {
     @Override
     public void close() {
         parts.pins().remove(entries);
-        List<FilePath> outdated = missing.stream().filter(entry -> !parts.isRegistered(entry)).map(FileEntry::path).toList();
+        List<FilePath> outdated = missing.stream()
+                .filter(entry -> !parts.isRegistered(entry))
+                .map(FileEntry::path)
+                .toList();
         parts.owner().post(() -> outdated.forEach(pulls::endOutdated));
         missing = List.of();
     }

@@ -56,7 +56,11 @@ final class PublishWorker {
     void publish(PendingChanges.State change, Consumer<Result> report) {
         List<FileEntry> entries = change.files();
         List<FilePath> deleted = change.removed();
-        run(entries, deleted, () -> files.change(entries, deleted, () -> parts.changes().isUnfinished(change)), report);
+        run(
+                entries,
+                deleted,
+                () -> files.change(entries, deleted, () -> parts.changes().isUnfinished(change)),
+                report);
     }
 
     private void run(List<FileEntry> entries, List<FilePath> deleted, Supplier<Changed> step, Consumer<Result> report) {
@@ -78,12 +82,18 @@ final class PublishWorker {
             outcomes.put(entries.get(i), outcome);
             StorageException failure = outcome.failure();
             if (failure != null && failure.kind() != StorageException.Kind.NO_ROOM) {
-                parts.counters().storageFailure(LOG, "cannot publish {}; will retry", entries.get(i).version(), failure);
+                parts.counters()
+                        .storageFailure(
+                                LOG,
+                                "cannot publish {}; will retry",
+                                entries.get(i).version(),
+                                failure);
             }
         }
         boolean isComplete = changed.hasChanged()
                 && outcomes.values().stream().allMatch(PublishWorker::isAtPath)
                 && (files.distrust() != null || deleted.stream().allMatch(path -> files.published(path) == null));
-        return new Result(outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, begun);
+        return new Result(
+                outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, begun);
     }
 }

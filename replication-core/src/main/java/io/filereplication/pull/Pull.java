@@ -26,7 +26,8 @@ final class Pull {
             @Nullable Hold hold) implements State {}
 
     /** A worker has the item. {@code memberChanges} is {@link MemberWatch#changes} at the start. */
-    record Running(Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long memberChanges) implements State {}
+    record Running(
+            Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long memberChanges) implements State {}
 
     /** A try has failed, and the timer will queue the pull again. */
     record AwaitsRetry(long dueNanos, Scheduler.Cancellable timer) implements State {}

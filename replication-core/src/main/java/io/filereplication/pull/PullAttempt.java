@@ -108,7 +108,8 @@ final class PullAttempt {
             LocalFiles.Presence presence = parts.files().lookUp(entry);
             if (presence == LocalFiles.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
-            } else if (presence == LocalFiles.Presence.UNKNOWN && !item.findings().skipsPath()) {
+            } else if (presence == LocalFiles.Presence.UNKNOWN
+                    && !item.findings().skipsPath()) {
                 end(Verdict.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
             }
         } catch (StorageException e) {
@@ -174,7 +175,8 @@ final class PullAttempt {
         }
     }
 
-    // Step 2: the peers. A peer that fails or dies is followed by the next one, which continues after the last verified chunk.
+    // Step 2: the peers. A peer that fails or dies is followed by the next one, which continues after the last verified
+    // chunk.
 
     /** The peer to try next; null if none is left. */
     @Nullable
@@ -421,9 +423,14 @@ final class PullAttempt {
     Job.Result result(Supplier<Set<NodeId>> members) {
         Set<NodeId> all = withoutFile.isEmpty() || item.occasion() == Occasion.HOLD ? Set.of() : members.get();
         NodeId self = parts.config().selfNodeId();
-        boolean isUnavailable = !all.isEmpty() && all.stream().allMatch(member -> withoutFile.contains(member) || member.equals(self));
+        boolean isUnavailable =
+                !all.isEmpty() && all.stream().allMatch(member -> withoutFile.contains(member) || member.equals(self));
         Job.Findings findings = new Job.Findings(
-                Set.copyOf(sentBadBytes), Set.copyOf(withoutFile), isUnavailable, fromPeer, item.findings().skipsPath());
+                Set.copyOf(sentBadBytes),
+                Set.copyOf(withoutFile),
+                isUnavailable,
+                fromPeer,
+                item.findings().skipsPath());
         return new Job.Result(item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null);
     }
 

@@ -90,7 +90,8 @@ final class PullQueue {
 
     /** The number of small or large files that {@link PullerConfig#queueSize()} limits. */
     int depth(boolean isSmall) {
-        return line(Purpose.FETCH, isSmall).byTurn.size() + line(Purpose.VERIFY, isSmall).byTurn.size();
+        return line(Purpose.FETCH, isSmall).byTurn.size()
+                + line(Purpose.VERIFY, isSmall).byTurn.size();
     }
 
     /** The small or large files that wait to be held, in order. The view changes with the queue. */
@@ -127,7 +128,8 @@ final class PullQueue {
         line.workers++;
         Pull first = line.byTurn.firstEntry().getValue();
         if (line.purpose == Purpose.HOLD) {
-            // The backlog of a slow voter must not delay a quorum. Otherwise all members keep the order of the requests,
+            // The backlog of a slow voter must not delay a quorum. Otherwise all members keep the order of the
+            // requests,
             // so that a relay has begun a file when the next member needs it.
             first = line.byTurn.values().stream()
                     .filter(pull -> holdOf(pull).isAwaited(nowNanos))

@@ -87,7 +87,9 @@ final class PullWorker {
     private void fetchRegistered(List<Item> items) throws InterruptedException {
         Item first = items.get(0);
         List<NodeId> ofFirst = candidates(first.entry());
-        NodeId borrowed = routes != null && first.occasion().isCatchingUp() ? routes.leastBusy().borrow(ofFirst, first.entry()) : null;
+        NodeId borrowed = routes != null && first.occasion().isCatchingUp()
+                ? routes.leastBusy().borrow(ofFirst, first.entry())
+                : null;
         try {
             fetch(attemptsAtOnePeer(items, ofFirst, borrowed), true);
         } finally {
@@ -110,14 +112,17 @@ final class PullWorker {
             if (borrowed != null && isCatchingUp && candidates.remove(borrowed)) {
                 candidates.add(0, borrowed);
             }
-            boolean isRelayed = routes != null && !isCatchingUp && routes.chain().beginsRelayed(item.entry());
+            boolean isRelayed =
+                    routes != null && !isCatchingUp && routes.chain().beginsRelayed(item.entry());
             PullAttempt attempt = new PullAttempt(parts, item, candidates, isRelayed);
-            if (attempts.isEmpty() || Objects.equals(attempt.peer(), attempts.get(0).peer())) {
+            if (attempts.isEmpty()
+                    || Objects.equals(attempt.peer(), attempts.get(0).peer())) {
                 attempts.add(attempt);
                 parts.counters().time(item.queuedAtNanos(), PullTimings::waitedInQueue);
             } else {
                 // Each one returns to the head of its line, so the last one must be first.
-                others.addFirst(new Result(item, Verdict.OTHER_PEER, "starts at another peer", item.findings(), attempt.peer(), null));
+                others.addFirst(new Result(
+                        item, Verdict.OTHER_PEER, "starts at another peer", item.findings(), attempt.peer(), null));
             }
         }
         report(List.copyOf(others));
@@ -159,7 +164,12 @@ final class PullWorker {
         try {
             return files.rehash(item.entry(), item.hashedBytes()::addAndGet);
         } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot verify this node's copy of {}, so it is fetched", item.entry().path(), e);
+            parts.log()
+                    .failure(
+                            LOG,
+                            "cannot verify this node's copy of {}, so it is fetched",
+                            item.entry().path(),
+                            e);
             return false;
         }
     }
@@ -247,11 +257,13 @@ final class PullWorker {
 
     /** Fsyncs complete files together, and renames them to {@code kept/}. */
     private void keep(List<PullAttempt> complete) throws InterruptedException {
-        List<PullAttempt> wanted = complete.stream().filter(attempt -> !attempt.isStopped()).toList();
+        List<PullAttempt> wanted =
+                complete.stream().filter(attempt -> !attempt.isStopped()).toList();
         if (wanted.isEmpty()) {
             return;
         }
-        List<Optional<StorageException>> failures = files.keep(wanted.stream().map(PullAttempt::whole).toList());
+        List<Optional<StorageException>> failures =
+                files.keep(wanted.stream().map(PullAttempt::whole).toList());
         List<Result> results = new ArrayList<>(wanted.size());
         for (int i = 0; i < wanted.size(); i++) {
             PullAttempt attempt = wanted.get(i);
@@ -266,8 +278,12 @@ final class PullWorker {
 
     /** Reports the results. A kept file that a member has requested is promised first, so that nothing collects it before the next request. */
     private void report(List<Result> results) {
-        Predicate<Result> isToHold = result -> result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
-        List<FileEntry> toHold = results.stream().filter(isToHold).map(result -> result.item().entry()).toList();
+        Predicate<Result> isToHold =
+                result -> result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
+        List<FileEntry> toHold = results.stream()
+                .filter(isToHold)
+                .map(result -> result.item().entry())
+                .toList();
         Iterator<@Nullable HoldAnswer> promises = promise(parts, toHold, false).iterator();
         if (!results.isEmpty()) {
             report.accept(results.stream()

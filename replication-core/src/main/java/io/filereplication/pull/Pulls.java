@@ -112,7 +112,8 @@ final class Pulls {
         this.removals = removals;
         this.scans = scans;
         this.members = new MemberWatch(parts, this::retryAll, () -> !awaitingRetry.isEmpty());
-        this.worker = new PullWorker(parts, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
+        this.worker =
+                new PullWorker(parts, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
         this.publisher = new PublishWorker(parts);
         this.queue = new PullQueue(config.workers());
         this.publishing = owner.newSlot();
@@ -183,7 +184,10 @@ final class Pulls {
 
     private Pull create(FileEntry entry, Occasion occasion) {
         Pull pull = new Pull(entry, inPause(occasion), parts.nanoTime());
-        byPath.merge(entry.path(), List.of(pull), (others, own) -> Stream.concat(others.stream(), own.stream()).toList());
+        byPath.merge(
+                entry.path(),
+                List.of(pull),
+                (others, own) -> Stream.concat(others.stream(), own.stream()).toList());
         return pull;
     }
 
@@ -261,7 +265,8 @@ final class Pulls {
         Pull waiting = null;
         for (Pull pull : pullsOf(entry.path())) {
             if (pull.entry.hasContentOf(entry)) {
-                if (pull.hold() != null || (pull.state instanceof Running running && running.purpose() == Purpose.FETCH)) {
+                if (pull.hold() != null
+                        || (pull.state instanceof Running running && running.purpose() == Purpose.FETCH)) {
                     return pull.hold();
                 }
                 waiting = pull.awaitsFetch() ? pull : waiting;
@@ -357,7 +362,8 @@ final class Pulls {
                 Hold hold = queued.hold();
                 Job.Item item = hold == null
                         ? new Job.Item(pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, new AtomicLong())
-                        : new Job.Item(hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.hashedBytes);
+                        : new Job.Item(
+                                hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.hashedBytes);
                 become(pull, new Running(purpose, item, hold, members.changes()), "a worker is free");
                 items.add(item);
             }
@@ -473,7 +479,9 @@ final class Pulls {
     /** The files of the next switch, each with another path. */
     private List<FileEntry> takeKept() {
         Map<FilePath, FileEntry> taken = new LinkedHashMap<>();
-        for (Pull pull : awaitingSwitch.stream().limit(changes.isComparing() ? 0 : MAX_FILES_PER_SWITCH).toList()) {
+        for (Pull pull : awaitingSwitch.stream()
+                .limit(changes.isComparing() ? 0 : MAX_FILES_PER_SWITCH)
+                .toList()) {
             if (changes.awaits(pull.entry)) {
                 onKept(pull); // a change began meanwhile
             } else if (taken.putIfAbsent(pull.path(), pull.entry) == null) {
@@ -553,7 +561,9 @@ final class Pulls {
         for (FilePath path : paths) {
             if (byPath.containsKey(path)) {
                 endOutdated(path);
-                pullsOf(path).stream().filter(pull -> pull.state == Stage.AWAITS_CHANGE).forEach(this::onKept);
+                pullsOf(path).stream()
+                        .filter(pull -> pull.state == Stage.AWAITS_CHANGE)
+                        .forEach(this::onKept);
             }
         }
     }
@@ -625,7 +635,8 @@ final class Pulls {
         markMissing(pull, false);
         pull.failures = pull.failures.plusUncounted(reason, true);
         awaitRetry(pull, parts.backoff(pull.failures.uncounted() - 1));
-        PendingChanges.State change = pull.failures.uncounted() > MAX_TRIES_WITHOUT_SPACE ? changes.giveUp(pull.path()) : null;
+        PendingChanges.State change =
+                pull.failures.uncounted() > MAX_TRIES_WITHOUT_SPACE ? changes.giveUp(pull.path()) : null;
         if (change != null) {
             parts.log()
                     .warn(
@@ -644,8 +655,12 @@ final class Pulls {
             end(pull, "too many pulls wait: the next scan finds the file");
             return;
         }
-        Scheduler.Cancellable timer = owner.after(pause, () -> enqueue(pull, Purpose.FETCH, queue.tail(), "its pause is over"));
-        become(pull, new AwaitsRetry(parts.nanoTime() + pause.toNanos(), timer), String.valueOf(pull.failures.reason()));
+        Scheduler.Cancellable timer =
+                owner.after(pause, () -> enqueue(pull, Purpose.FETCH, queue.tail(), "its pause is over"));
+        become(
+                pull,
+                new AwaitsRetry(parts.nanoTime() + pause.toNanos(), timer),
+                String.valueOf(pull.failures.reason()));
     }
 
     /** Ends all pauses and resets the backoff, because the peers or the free space may have changed. */
@@ -710,7 +725,9 @@ final class Pulls {
         become(pull, Stage.ENDED, reason);
         byPath.computeIfPresent(
                 pull.path(),
-                (path, all) -> all.size() == 1 ? null : all.stream().filter(other -> other != pull).toList());
+                (path, all) -> all.size() == 1
+                        ? null
+                        : all.stream().filter(other -> other != pull).toList());
     }
 
     // Changes of state.

@@ -34,7 +34,8 @@ final class Readiness {
      * @param frozen the limit of {@link #caughtUpIndex} while this node has not caught up
      * @param mixedUpTo a log index. Readers may see a part of a change until all files up to this index are here
      */
-    private record Summary(boolean completed, boolean caughtUp, boolean ready, long firstMissing, long frozen, long mixedUpTo) {}
+    private record Summary(
+            boolean completed, boolean caughtUp, boolean ready, long firstMissing, long frozen, long mixedUpTo) {}
 
     /**
      * The versions that were deferred in some period.

@@ -87,7 +87,9 @@ final class ScanPass {
 
     /** Returns false if the scan must wait until the queue has more capacity. */
     boolean canProceed(Capacity capacity) {
-        return phase != Phase.FINDING_MISSING || small.canProceed(capacity.small()) || large.canProceed(capacity.large());
+        return phase != Phase.FINDING_MISSING
+                || small.canProceed(capacity.small())
+                || large.canProceed(capacity.large());
     }
 
     Found step(Capacity capacity) throws StorageException {
@@ -109,7 +111,8 @@ final class ScanPass {
             case FINDING_MISSING -> {
                 List<FileEntry> missing = new ArrayList<>();
                 List<FileEntry> here = new ArrayList<>();
-                int scanned = small.onePage(capacity.small(), missing, here) + large.onePage(capacity.large(), missing, here);
+                int scanned =
+                        small.onePage(capacity.small(), missing, here) + large.onePage(capacity.large(), missing, here);
                 yield new Entries(scanned, missing, here, small.isDone && large.isDone);
             }
         };

@@ -344,7 +344,8 @@ public final class SnapshotDownload {
         if (!isChosenUseful) {
             chosen = null;
         }
-        // A request and a choice read leastIndex when they end. The other states begin again, unless their snapshot is new enough.
+        // A request and a choice read leastIndex when they end. The other states begin again, unless their snapshot is
+        // new enough.
         boolean isUnaffected = (state instanceof Fetching || state instanceof Ready)
                 ? isChosenUseful
                 : state instanceof Requesting || state instanceof Choosing;

@@ -27,6 +27,7 @@ public final class SerialExecutor implements Executor {
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
     /** At least the number of {@link #tasks}. */
     private final AtomicInteger waiting = new AtomicInteger();
+
     private final AtomicBoolean hasWorker = new AtomicBoolean();
 
     public SerialExecutor(Scheduler scheduler) {

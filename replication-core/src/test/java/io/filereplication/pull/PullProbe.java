@@ -1,12 +1,12 @@
 package io.filereplication.pull;
 
-import java.util.Comparator;
-import java.util.List;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -65,8 +65,11 @@ public final class PullProbe {
      * no such file or if pulls are paused.
      */
     public @Nullable FileVersion neglected(boolean small) {
-        List<Pull> ofKind = all().stream().filter(pull -> PullQueue.isSmall(pull.entry) == small).toList();
-        if (puller.pulls.isStopped() || ofKind.stream().anyMatch(pull -> pull.isInFlight() && of(pull) != State.VERIFYING)) {
+        List<Pull> ofKind = all().stream()
+                .filter(pull -> PullQueue.isSmall(pull.entry) == small)
+                .toList();
+        if (puller.pulls.isStopped()
+                || ofKind.stream().anyMatch(pull -> pull.isInFlight() && of(pull) != State.VERIFYING)) {
             return null;
         }
         return ofKind.stream()

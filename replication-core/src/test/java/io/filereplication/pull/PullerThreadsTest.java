@@ -284,8 +284,9 @@ class PullerThreadsTest {
                 busy.awaitLocal(entry.path(), entry.contentLsn()).get();
             }
             await().atMost(Duration.ofSeconds(30))
-                    .until(() -> busy.owner.read(() -> busy.pulls.all().findAny().isEmpty() && busy.pulls.isAtRest())
-                            && busy.caughtUpIndex() == news.appliedIndex());
+                    .until(() ->
+                            busy.owner.read(() -> busy.pulls.all().findAny().isEmpty() && busy.pulls.isAtRest())
+                                    && busy.caughtUpIndex() == news.appliedIndex());
         }
     }
 }

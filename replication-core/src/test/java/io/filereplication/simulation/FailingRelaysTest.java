@@ -1,8 +1,8 @@
 package io.filereplication.simulation;
 
-import java.util.List;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -48,7 +48,8 @@ final class FailingRelaysTest {
                 .toList();
 
         assertThat(outcomes).flatMap(Spread.Outcome::violations).isEmpty();
-        assertThat(outcomes.stream().mapToDouble(Spread.Outcome::originCopies).sum() / 3).isBetween(1.0, 1.6);
+        assertThat(outcomes.stream().mapToDouble(Spread.Outcome::originCopies).sum() / 3)
+                .isBetween(1.0, 1.6);
     }
 
     @Test

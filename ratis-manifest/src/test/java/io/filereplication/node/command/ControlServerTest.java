@@ -26,7 +26,6 @@ class ControlServerTest {
     @TempDir
     Path directory;
 
-
     @Test
     void aConnectionThatNoWorkerHasRoomForIsHungUpOnAndTheNextIsServed() throws Exception {
         Path path = directory.resolve("s");
