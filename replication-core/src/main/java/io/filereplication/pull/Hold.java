@@ -42,11 +42,6 @@ final class Hold {
         return outcome == null ? null : outcome.verdict();
     }
 
-    @Nullable
-    HoldAnswer promise() {
-        return outcome == null ? null : outcome.promise();
-    }
-
     /** Returns true if a put still waits for this file. */
     boolean isAwaited(long nowNanos) {
         return nowNanos - requestedNanos < REPEAT_TIMEOUT.toNanos();

@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Responds to hold requests, the receiving side of a write quorum. This node gets files before they are registered, and promises to hold them
- * until the current round of the manifest is over. The bytes of a put are therefore on several disks before the commit. Each file is a {@link Pull}
+ * until the current round of the manifest is over, which takes a log entry. The bytes of a put are therefore on several disks before the commit. Each file is a {@link Pull}
  * that ends at <em>kept</em>.
  *
  * <p>A few small files come straight from the requester, on the thread of the request. Larger files and batches of small files come along their
@@ -69,9 +69,9 @@ final class HoldRequests {
         /** The hold that waits or runs for this file. */
         @Nullable
         Hold hold;
-        /** The hold that has ended since the last request. */
+        /** The hold that has failed since the last request. */
         @Nullable
-        Hold earlier;
+        Hold failed;
 
         @Nullable
         HoldAnswer response;
@@ -107,6 +107,9 @@ final class HoldRequests {
     /** Returns a response for each file, in order. On the thread of the request; blocks on the network and the disk. */
     List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
         List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
+        for (Item item : items) {
+            item.response = willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
+        }
         // The current round is unknown until this process's writer session is open.
         List<Item> verified =
                 parts.manifest().isSettled() ? owner.call(() -> pulls.isStopped() ? null : lookUp(items)) : null;
@@ -114,9 +117,6 @@ final class HoldRequests {
             return Collections.nCopies(files.size(), HoldAnswer.BUSY);
         }
         owner.workHere(() -> {
-            items.stream()
-                    .filter(item -> item.isOpen() && !willKeep(item.entry))
-                    .forEach(item -> item.response = HoldAnswer.NOT_WANTED);
             promise(items.stream().filter(item -> item.mayTrust).toList(), true);
             promise(verified, false);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
@@ -144,15 +144,18 @@ final class HoldRequests {
         long now = parts.nanoTime();
         List<Item> verified = new ArrayList<>();
         for (Item item : items) {
-            Hold hold = recent.get(new Content(item.entry));
-            if (hold != null && hold.outcome == null) {
+            Hold hold = item.isOpen() ? recent.get(new Content(item.entry)) : null;
+            if (hold == null) {
+                continue;
+            }
+            Hold.Outcome outcome = hold.outcome;
+            if (outcome == null) {
                 hold.requestedNanos = now;
                 item.hold = hold;
-            } else if (hold != null) {
-                item.earlier = hold;
-                if (hold.verdict() == Verdict.KEPT && now - hold.outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
-                    verified.add(item);
-                }
+            } else if (outcome.verdict() != Verdict.KEPT) {
+                item.failed = outcome.verdict() == null ? null : hold;
+            } else if (now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+                verified.add(item);
             }
         }
         return verified;
@@ -221,29 +224,44 @@ final class HoldRequests {
 
     /** Decides the response on the owner. The result may need I/O, so the thread of the request evaluates it. */
     private Supplier<HoldAnswer> response(Item item) {
+        HoldAnswer known = item.response;
         Hold hold = item.hold;
-        Hold earlier = item.earlier;
-        HoldAnswer known = hold == null ? item.response : hold.promise();
+        Hold failed = item.failed;
         if (known != null) {
             return () -> known;
         }
-        boolean isOver = hold != null && hold.outcome != null;
-        if (isOver && hold.verdict() != Verdict.KEPT) {
-            recent.remove(new Content(item.entry), hold); // a failure is reported once
+        if (hold == null) {
+            return () -> fetching(item, null); // the pull of the registered file runs
         }
-        Verdict last = isOver ? hold.verdict() : earlier == null ? null : earlier.verdict();
-        if (last == Verdict.NO_ROOM) {
+        Hold.Outcome outcome = hold.outcome;
+        if (outcome != null) {
+            HoldAnswer last = lastResponse(hold, outcome);
+            return () -> last;
+        }
+        if (failed != null && failed.verdict() == Verdict.NO_ROOM) {
             return () -> HoldAnswer.NO_ROOM;
         }
-        if (isOver && last != null) {
-            return () -> HoldAnswer.BUSY;
+        if (hold.isRunning || failed != null) {
+            Hold latest = hold.isRunning ? hold : failed;
+            return () -> fetching(item, latest);
         }
-        if (hold == null || (hold.isRunning && !isOver)) {
-            return () -> fetching(item, hold);
+        return this::queued;
+    }
+
+    /** The response for a hold that has ended during this request. */
+    private HoldAnswer lastResponse(Hold hold, Hold.Outcome outcome) {
+        if (outcome.verdict() == Verdict.KEPT) {
+            return Objects.requireNonNullElse(outcome.promise(), HoldAnswer.BUSY);
         }
-        return last != null && last != Verdict.KEPT
-                ? () -> fetching(item, earlier)
-                : () -> HoldAnswer.queued(parts.counters().pulledBytes());
+        recent.remove(new Content(hold.entry), hold); // a failure is reported once
+        if (outcome.verdict() == null) {
+            return queued();
+        }
+        return outcome.verdict() == Verdict.NO_ROOM ? HoldAnswer.NO_ROOM : HoldAnswer.BUSY;
+    }
+
+    private HoldAnswer queued() {
+        return HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
     private HoldAnswer fetching(Item item, @Nullable Hold hold) {

@@ -58,15 +58,9 @@ final class MemberWatch {
         next = Check.CHANGE;
     }
 
-    /**
-     * A pull has found no peer. Polls while pulls wait, because a node that joins by a snapshot may learn its peers without an event.
-     *
-     * @param changesBefore {@link #changes} when that pull began. If it differs, the pull has missed a retry
-     */
-    void pollSoon(long changesBefore) {
-        if (changesBefore != changes) {
-            onChanged();
-        } else if (next == Check.NONE && arePullsWaiting.getAsBoolean()) {
+    /** A pull has found no peer. Polls while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
+    void pollSoon() {
+        if (next == Check.NONE && arePullsWaiting.getAsBoolean()) {
             next = Check.SCHEDULED;
             parts.owner()
                     .after(parts.config().initialBackoff(), () -> next = next == Check.SCHEDULED ? Check.POLL : next);
@@ -91,7 +85,7 @@ final class MemberWatch {
             parts.counters().forgetAllBut(members);
             retryAll.run();
         } else {
-            pollSoon(changes);
+            pollSoon();
         }
     }
 }

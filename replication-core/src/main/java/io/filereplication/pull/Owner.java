@@ -67,14 +67,6 @@ final class Owner {
         });
     }
 
-    /** Like {@link #call}, without a result. */
-    void run(Runnable event) {
-        boolean unused = call(() -> {
-            event.run();
-            return true;
-        });
-    }
-
     /** Reads the state between two events. */
     <T> T read(Supplier<T> query) {
         return executor.read(query);
@@ -102,10 +94,11 @@ final class Owner {
 
     /** Runs {@code last} as the last event, cancels the timers, interrupts the workers and waits for them. */
     void close(Runnable last) {
-        run(() -> {
+        boolean unused = call(() -> {
             last.run();
             List.copyOf(timers).forEach(Timer::cancel);
             isClosed = true;
+            return true;
         });
         workers.close(CLOSE_TIMEOUT);
     }

@@ -309,7 +309,8 @@ final class PullAttempt {
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.BUSY, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> mismatch(sender(peer), String.valueOf(why.getMessage()));
-                default -> peerFailed(peer, why.kind());
+                case UNREACHABLE, BUSY, FILE_NOT_ON_PEER, BAD_OFFSET, AUTHENTICATION, UNSUPPORTED_VERSION ->
+                    peerFailed(peer, why.kind()); // a dead or silent peer is unreachable
             }
         } else if (file().isComplete()) {
             parts.counters().fileFrom(sender(peer));

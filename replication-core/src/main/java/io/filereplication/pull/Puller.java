@@ -233,7 +233,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
     public void followsLog(boolean now) {
-        owner.run(() -> readiness.followsLog(now));
+        readiness.followsLog(now);
     }
 
     /** Returns true if this node should have the file: the filter wants it, or this node wrote it. */

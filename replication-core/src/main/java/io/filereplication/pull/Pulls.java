@@ -43,7 +43,8 @@ import org.slf4j.LoggerFactory;
  * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. If all of them fail, the pull
  * is retried for as long as its version is needed, and continues its partial file. The {@link PublishWorker} renames kept files to their paths.
  *
- * <p>Most small files arrive as a hold, before their log entry, so their registration goes straight to AWAITS_SWITCH. A registration that finds
+ * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to keep a file before its put is
+ * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
  * the hold still on its way takes over that pull.
  *
  * <p>A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
@@ -146,6 +147,9 @@ final class Pulls {
         FileEntry wanted = endOutdated(entry.path());
         if (isNeeded(entry, wanted)) {
             return add(entry, occasion);
+        }
+        if (occasion == Occasion.DOUBT) {
+            recheck(entry.path(), null); // a reader may wait, and a newer version will do
         }
         // Readiness waits for a path that a scan found without its file, whichever version comes.
         return occasion == Occasion.SCAN && wanted != null && !files.isPublished(wanted) && add(wanted, occasion);
@@ -398,7 +402,10 @@ final class Pulls {
     private void onResult(Job.Result result) {
         Pull pull = runningWith(result.item());
         if (pull == null) {
-            return; // superseded
+            if (result.verdict() == Verdict.HERE) {
+                onArrived(result.item().entry()); // the store has adopted a file whose version is gone
+            }
+            return;
         }
         Running running = (Running) pull.state;
         Hold hold = running.hold();
@@ -435,8 +442,12 @@ final class Pulls {
             case FAILED -> retry(pull, reason);
             case BUSY -> retrySoon(pull, reason);
             case NO_PEER -> {
-                retrySoon(pull, reason);
-                members.pollSoon(running.memberChanges());
+                if (running.memberChanges() == members.changes()) {
+                    retrySoon(pull, reason);
+                    members.pollSoon();
+                } else {
+                    enqueue(pull, Purpose.FETCH, queue.tail(), "the members have changed meanwhile");
+                }
             }
             case NO_ROOM -> retryForSpace(pull, reason);
         }
@@ -804,12 +815,13 @@ final class Pulls {
 
     /** Returns true if no fetch may start. Waiting for queue capacity may then take forever. */
     boolean isStopped() {
-        return life != Life.PULLING || isPaused;
+        return life != Life.PULLING || isPaused || owner.isClosed();
     }
 
     /** Returns true if no registered file is being fetched or published. */
     boolean isAtRest() {
-        return queue.workers(Purpose.FETCH) == 0 && awaitingSwitch.isEmpty() && !publishing.isBusy();
+        return owner.isClosed()
+                || (queue.workers(Purpose.FETCH) == 0 && awaitingSwitch.isEmpty() && !publishing.isBusy());
     }
 
     /** The number of small or large files that a scan may add now. */

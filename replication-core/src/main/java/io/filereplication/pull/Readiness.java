@@ -69,6 +69,8 @@ final class Readiness {
     /** The number of installed snapshots that wait for the owner. */
     private final AtomicInteger waitingSnapshots = new AtomicInteger();
 
+    private volatile boolean followsLog = true;
+
     // Only the owner uses the rest.
 
     /** The versions of the pulls whose files are missing. */
@@ -93,7 +95,6 @@ final class Readiness {
     private Deferred sinceScan = Deferred.NOTHING;
     private boolean completed;
     private boolean caughtUp;
-    private boolean followsLog = true;
     private long frozen = -1;
     private long mixedUpTo = -1;
     private boolean announcedReady;
@@ -108,7 +109,7 @@ final class Readiness {
     // Any thread.
 
     boolean isReady() {
-        return waitingSnapshots.get() == 0 && summary.ready();
+        return followsLog && waitingSnapshots.get() == 0 && summary.ready();
     }
 
     boolean showsWholeChanges() {
@@ -129,6 +130,12 @@ final class Readiness {
         long seen = Math.min(applied, Objects.requireNonNullElse(waitingChanges.peek(), NONE));
         Summary now = summary;
         return Math.min(isCurrent && now.caughtUp() ? seen : now.frozen(), now.firstMissing() - 1);
+    }
+
+    /** Sets whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
+    void followsLog(boolean now) {
+        followsLog = now;
+        parts.owner().post(this::publish);
     }
 
     /** Posts the event of a change. {@link #caughtUpIndex} stays below that change until the event has run. On the apply thread. */
@@ -202,11 +209,6 @@ final class Readiness {
             beforeScan = Deferred.NOTHING;
         }
         return sinceScan.count() == 0;
-    }
-
-    /** Sets whether new log entries reach this node. This does not change {@link #caughtUpIndex}. */
-    void followsLog(boolean now) {
-        followsLog = now;
     }
 
     /** Records that the files of a change will be published one by one. */

@@ -491,7 +491,14 @@ final class Journal implements AutoCloseable {
         return removed;
     }
 
-    /** Returns when {@link Note#DISTRUST} was written, or null if a build up to 0.3.0 has compacted the journal since. */
+    /** A compaction by a build up to 0.3.0 has left the time of {@link Note#DISTRUST} only in its text. Returns 0 if it is not there. */
+    private static long timeInOldNote(JournalRecord record) {
+        Matcher time = Pattern.compile("\\(noticed at ([-+0-9T:.]+Z)\\)")
+                .matcher(record.notes().getOrDefault(Note.DISTRUST, ""));
+        return time.find() ? Instant.parse(time.group(1)).toEpochMilli() : 0;
+    }
+
+    /** Returns when {@link Note#DISTRUST} was written, or null if that is unknown. */
     @Nullable
     Instant distrustedAt() {
         return distrustMillis == 0 ? null : Instant.ofEpochMilli(distrustMillis);
@@ -706,7 +713,7 @@ final class Journal implements AutoCloseable {
         }
         takenPaths += record.taken().size();
         if (record.notes().containsKey(Note.DISTRUST)) {
-            distrustMillis = record.atMillis();
+            distrustMillis = record.atMillis() != 0 ? record.atMillis() : timeInOldNote(record);
         }
         notes.putAll(record.notes());
         // An operator has confirmed an older manifest, so the applied index may go back.

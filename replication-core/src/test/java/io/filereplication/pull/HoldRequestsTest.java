@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import java.util.Map;
 import static io.filereplication.pull.OneNode.A;
 import static io.filereplication.pull.OneNode.PATH;
 import static io.filereplication.pull.OneNode.content;
@@ -238,6 +239,18 @@ class HoldRequestsTest {
         assertThat(hold(SMALL).state()).isEqualTo(State.HELD);
         node.run();
         node.assertHere(entry);
+    }
+
+    @Test
+    void aRunningHoldDoesNotServeAPutThatTheFilterExcludes() {
+        try (OneNode picky = new OneNode(settings -> settings.filter((path, other) -> other.equals(Attributes.NONE)))) {
+            picky.started().fetcher.has(A, LARGE);
+            picky.puller.hold(A, List.of(file(LARGE)));
+            Attributes cold = Attributes.of(Map.of("tier", "cold"));
+
+            assertThat(picky.puller.hold(A, List.of(new FileToHold(PATH, file(LARGE).sha256(), LARGE.length, cold))))
+                    .containsExactly(HoldAnswer.NOT_WANTED);
+        }
     }
 
     @Test

@@ -310,6 +310,27 @@ class PullerLivenessTest {
         node.assertHere(entry);
     }
 
+    /** Each attempt overlaps a poll of the members. A retry of all pulls for each such attempt would never end. */
+    @Test
+    void overlappingAttemptsWithoutAPeerKeepTheirPauses() {
+        int[] attempts = {0};
+        node.started();
+        node.resolver = path -> {
+            if (++attempts[0] == 1) {
+                node.puller.topologyChanged();
+            }
+            assertThat(attempts[0]).isLessThan(500);
+            node.run();
+            return List.of();
+        };
+        for (int i = 0; i < 8; i++) {
+            node.manifest.register(FilePath.of("f" + i), new byte[(1 << 20) + 1], A);
+        }
+        node.run();
+
+        assertThat(attempts[0]).isBetween(8, 16);
+    }
+
     /** After a long time without peers, the pauses are long. A change of members ends them at once. */
     @Test
     void aChangeOfTheMembersWakesWhatWaits() {

@@ -346,6 +346,38 @@ class PullerOutcomesTest {
     }
 
     @Test
+    void aFileThatIsDeletedWhileItIsHashedDoesNotStay() {
+        node.started();
+        node.advance(Duration.ofSeconds(5));
+        node.files.write(PATH, CONTENT);
+        node.files.hook = method -> {
+            if (method.equals("verify")) {
+                node.manifest.delete(PATH);
+                node.run();
+            }
+        };
+        node.manifest.register(PATH, CONTENT, A);
+        node.run();
+
+        assertThat(node.files.verified).hasSize(1);
+        assertThat(node.files.files().published(PATH)).isNull();
+    }
+
+    @Test
+    void aReaderOfAReplacedVersionGetsTheNewerOne() {
+        node.started();
+        node.fetcher.has(A, CONTENT);
+        FileEntry old = node.manifest.register(PATH, content("old"), A);
+        FileEntry newer = node.manifest.register(PATH, CONTENT, A);
+        node.run();
+
+        var verified = node.puller.awaitVerified(old);
+        node.run();
+
+        assertThat(verified).isCompletedWithValue(newer);
+    }
+
+    @Test
     void aRequestedVerificationGoesFirst() {
         List<FileEntry> entries = new ArrayList<>();
         for (int i = 0; i < 3; i++) {

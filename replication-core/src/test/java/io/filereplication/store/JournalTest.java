@@ -78,6 +78,14 @@ final class JournalTest {
     }
 
     @Test
+    void theTimeOfAMismatchSurvivesACompactionByAnOldBuild() throws StorageException {
+        Journal journal = open();
+        journal.note(Map.of(Note.DISTRUST, "another history (noticed at 2026-01-02T03:04:05.006Z)"), 0, 3);
+
+        assertThat(journal.distrustedAt()).isEqualTo(Instant.parse("2026-01-02T03:04:05.006Z"));
+    }
+
+    @Test
     void aStoredJournalCountsAFileThatWasPublishedBeforeItsEntryShowedAsApplied() throws Exception {
         try (Journal journal = open()) {
             publish(journal, 19, file("a", 20));

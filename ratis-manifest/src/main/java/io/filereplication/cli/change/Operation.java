@@ -31,6 +31,7 @@ import org.jspecify.annotations.Nullable;
  * @param source the file to copy, '-' for the standard input, or empty if the step needs no bytes
  * @param sizeBytes the size of the source, if it is known
  */
+@SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 public record Operation(Kind kind, FilePath path, ChangeProto request, String source, long sizeBytes) {
     static final String STANDARD_INPUT = "-";
 

@@ -48,6 +48,8 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
     private long hashedBytes;
 
     /**
+     * Says how the source is compared.
+     *
      * @param deletes true if registered files that the source lacks are deleted
      * @param trustsEmpty true if that includes those below a directory without files
      * @param putsUnchanged true if unchanged files are put again, so that enough members hold them

@@ -30,6 +30,7 @@ import org.jspecify.annotations.Nullable;
  * The files below a directory that a command puts, sorted by their paths in the cluster. A walk or a list finds them. Everything that is
  * left out is named on the standard error, and so is every file that stops the command. Not thread-safe.
  */
+@SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 public final class SourceTree implements AutoCloseable {
     private final Path directory;
     private final Path root;

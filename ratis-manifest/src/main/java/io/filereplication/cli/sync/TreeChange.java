@@ -43,6 +43,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** Brings a directory into the cluster, for {@code sync} and {@code put}: first {@link #compare}, then {@link #commit}. Not thread-safe. */
+@SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 final class TreeChange implements AutoCloseable {
     /** Nodes share the bytes of files above this size, so only for those it pays to look for a former path. */
     private static final long LARGE_BYTES = 1 << 20;

@@ -35,6 +35,9 @@ final class NodeProbe {
         List<Problem> reasons = new ArrayList<>();
         group.raftProblem().map(RaftHealth.Problem::details).ifPresent(reasons::add);
         boolean isCaughtUp = group.fullyCaughtUp();
+        if (isCaughtUp && group.manifest().stopped() == null) {
+            return reasons; // a ready node builds no status
+        }
         group.members().here().problemDetails().stream()
                 .filter(problem ->
                         problem.code() == Code.BUILD_TOO_OLD || (!isCaughtUp && OF_PULLS.contains(problem.code())))

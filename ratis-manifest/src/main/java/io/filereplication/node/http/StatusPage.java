@@ -85,6 +85,8 @@ record StatusPage(
         return switch (problem.code()) {
             case FILES_DISPLACED -> "The manifest has replaced files of the former history: 'status' names them";
             case DELETE_BLOCKED -> "Deleted files cannot be removed from this disk: 'status' names one";
+            case WRITES_FAIL -> "Writes fail on this member: 'status' says why";
+            case UNKNOWN -> "A problem without a code, for example of another release: 'status' shows it";
             default -> Advice.added(problem).sentence();
         };
     }

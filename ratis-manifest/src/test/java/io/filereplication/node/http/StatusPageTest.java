@@ -28,7 +28,7 @@ class StatusPageTest {
 
     /** A node with one missing file, if {@code failures} is not empty. */
     static NodeStatus node(NodeId id, List<String> problems, List<NodeStatus.Failure> failures) {
-        return withCode(id, Code.UNKNOWN, problems, failures);
+        return withCode(id, Code.HISTORY_MISMATCH, problems, failures);
     }
 
     private static NodeStatus withCode(NodeId id, Code code, List<String> problems, List<NodeStatus.Failure> failures) {
