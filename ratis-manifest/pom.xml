@@ -97,14 +97,6 @@
         </includes>
         <targetPath>META-INF</targetPath>
       </resource>
-      <resource>
-        <!-- A node shows the runbook at /runbook. -->
-        <directory>${project.basedir}/../docs</directory>
-        <includes>
-          <include>operations.md</include>
-        </includes>
-        <targetPath>io/filereplication/node/http</targetPath>
-      </resource>
     </resources>
     <plugins>
       <plugin>

@@ -69,7 +69,7 @@ class PublishedJarsIT {
             }
             assertThat(names(jar))
                     .contains(
-                            "io/filereplication/node/http/operations.md",
+                            "io/filereplication/node/http/runbook.html",
                             "META-INF/LICENSE",
                             "META-INF/licenses/progressbar/LICENSE",
                             "META-INF/licenses/jline/LICENSE")

@@ -58,8 +58,10 @@ class LibraryMessagesTest {
     @Test
     void noStringOfTheLibraryNamesACommandOrAnOption() throws IOException {
         List<Path> sources;
-        try (Stream<Path> files = Stream.concat(Files.walk(CORE), Files.walk(MANIFEST))) {
-            sources = files.filter(file -> file.toString().endsWith(".java"))
+        try (Stream<Path> core = Files.walk(CORE);
+                Stream<Path> manifest = Files.walk(MANIFEST)) {
+            sources = Stream.concat(core, manifest)
+                    .filter(file -> file.toString().endsWith(".java"))
                     .filter(file ->
                             !file.startsWith(MANIFEST.resolve("cli")) && !file.startsWith(MANIFEST.resolve("node")))
                     .toList();

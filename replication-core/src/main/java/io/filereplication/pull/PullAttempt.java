@@ -171,7 +171,7 @@ final class PullAttempt {
             end(Verdict.BUSY, String.valueOf(e.getMessage()));
         } else {
             parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
-            end(Verdict.FAILED, "storage failure: " + e.getMessage());
+            end(Verdict.FAILED, "storage failure");
         }
     }
 
@@ -415,8 +415,11 @@ final class PullAttempt {
 
     void onKept(@Nullable StorageException failure) {
         closePartial();
-        if (failure != null) {
+        if (failure != null && failure.kind() == StorageException.Kind.NO_ROOM) {
             diskFailed(failure);
+        } else if (failure != null) {
+            parts.counters().storageFailure(LOG, "cannot publish {}; will retry", entry.version(), failure);
+            end(Verdict.FAILED, PublishWorker.describe(failure));
         }
     }
 

@@ -1,6 +1,5 @@
 package io.filereplication.pull;
 
-import java.util.Map;
 import static io.filereplication.pull.OneNode.A;
 import static io.filereplication.pull.OneNode.PATH;
 import static io.filereplication.pull.OneNode.content;
@@ -15,6 +14,7 @@ import io.filereplication.disk.MemoryDisk;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -248,7 +248,8 @@ class HoldRequestsTest {
             picky.puller.hold(A, List.of(file(LARGE)));
             Attributes cold = Attributes.of(Map.of("tier", "cold"));
 
-            assertThat(picky.puller.hold(A, List.of(new FileToHold(PATH, file(LARGE).sha256(), LARGE.length, cold))))
+            assertThat(picky.puller.hold(
+                            A, List.of(new FileToHold(PATH, file(LARGE).sha256(), LARGE.length, cold))))
                     .containsExactly(HoldAnswer.NOT_WANTED);
         }
     }

@@ -10,15 +10,15 @@ import java.nio.charset.StandardCharsets;
  */
 final class Runbook {
 
-    private final String markdown;
+    private final String html;
 
-    Runbook(String markdown) {
-        this.markdown = markdown;
+    Runbook(String html) {
+        this.html = html;
     }
 
     /** Reads the runbook from the jar. It is empty in a development build without the document. */
     static Runbook load() {
-        return new Runbook(resource("operations.md"));
+        return new Runbook(resource("runbook.html"));
     }
 
     private static String resource(String name) {
@@ -30,10 +30,10 @@ final class Runbook {
     }
 
     boolean isEmpty() {
-        return markdown.isEmpty();
+        return html.isEmpty();
     }
 
     String page() {
-        return Html.page("Runbook", 0, new Html(resource("runbook.html")));
+        return Html.page("Runbook", 0, new Html(html));
     }
 }

@@ -16,15 +16,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** The status page links each problem to its section in docs/operations.md. */
 class RunbookTest {
-    private final Runbook runbook = read();
-
-    private static Runbook read() {
-        try {
-            return new Runbook(Files.readString(Path.of("../docs/operations.md")));
-        } catch (IOException e) {
-            throw new AssertionError(e);
-        }
-    }
+    private final Runbook runbook = Runbook.load();
 
     @ParameterizedTest
     @EnumSource

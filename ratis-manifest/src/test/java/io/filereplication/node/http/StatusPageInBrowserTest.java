@@ -132,7 +132,7 @@ class StatusPageInBrowserTest {
 
     @Test
     void theRunbookFitsOnAPhone() throws Exception {
-        Runbook runbook = new Runbook(Files.readString(Path.of("../docs/operations.md")));
+        Runbook runbook = Runbook.load();
 
         browser.show(saved("runbook", runbook.page()), 360, 740, false);
         keep("runbook");

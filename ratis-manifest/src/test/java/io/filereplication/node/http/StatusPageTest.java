@@ -24,7 +24,7 @@ class StatusPageTest {
     static final NodeId N1 = NodeId.of("n1");
     static final NodeId N2 = NodeId.of("n2");
     static final NodeId N3 = NodeId.of("n3");
-    private static final Runbook RUNBOOK = new Runbook("# Operations");
+    private static final Runbook RUNBOOK = new Runbook("<h1>Operations</h1>");
 
     /** A node with one missing file, if {@code failures} is not empty. */
     static NodeStatus node(NodeId id, List<String> problems, List<NodeStatus.Failure> failures) {
@@ -119,6 +119,18 @@ class StatusPageTest {
                         "n1: Any words. With fr: ",
                         "/runbook#the-files-belong-to-another-history",
                         "/runbook#a-path-is-blocked");
+        assertThat(page.html() + page.text()).doesNotContain("salaries");
+    }
+
+    @Test
+    void aSentenceOfAnOldMemberOrOfAFailedWriteNamesNoFile() {
+        StatusPage page = page(
+                Set.of(),
+                withCode(N1, Code.WRITES_FAIL, List.of("The put of salaries.csv was closed"), List.of()),
+                withCode(N2, Code.UNKNOWN, List.of("Replaced: salaries.csv"), List.of()),
+                node(N3, List.of(), List.of()));
+
+        assertThat(page.text()).contains("n1: Writes fail", "n2: A problem without a code");
         assertThat(page.html() + page.text()).doesNotContain("salaries");
     }
 
