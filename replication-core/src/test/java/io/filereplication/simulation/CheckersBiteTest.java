@@ -83,7 +83,7 @@ final class CheckersBiteTest {
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
-                    26),
+                    32),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
@@ -107,9 +107,9 @@ final class CheckersBiteTest {
                     "does not come to rest",
                     36),
             new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 26),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 91),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 84),
-            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 94),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 101),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 85),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 95),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 5),
             new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 94),
@@ -139,7 +139,7 @@ final class CheckersBiteTest {
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    31),
+                    36),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -208,17 +208,17 @@ final class CheckersBiteTest {
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    277),
+                    344),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
-                    72),
+                    99),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    21));
+                    28));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);

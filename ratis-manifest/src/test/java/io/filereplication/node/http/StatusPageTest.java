@@ -141,7 +141,9 @@ class StatusPageTest {
         StatusPage page = page(Set.of(), node(N1, List.of(problem), List.of()), well(N2), well(N3));
 
         assertThat(page.html()).contains("<title>✖ 1 problem", "n1: " + problem, "has a problem");
-        assertThat(page.text()).contains("ready    yes\n").endsWith("problem  n1: " + problem + "\n");
+        assertThat(page.text())
+                .contains("ready    yes\n", "problem  n1: " + problem)
+                .endsWith(" [history_mismatch]\n");
     }
 
     @Test
