@@ -40,7 +40,7 @@ class OperationsIT {
                 same() { for n in "${@:2}"; do until cmp -s $1 $n/files/$1; do sleep 1; done; done; }
                 mkdir reports archive
                 head -c 6000000 /dev/urandom > reports/large
-                head -c 3000 /dev/urandom > reports/small
+                seq 1000 > reports/small
                 fr put reports/large reports/large --dir n1 --copies 3
                 fr put reports/small reports/small --dir n2 --copies 3
                 exec 3<> /dev/tcp/127.0.0.1/6103
