@@ -21,6 +21,8 @@ final class Hold {
 
     long requestedNanos;
     boolean isRunning;
+    /** True once its put is committed. The next put needs a hash of its own. */
+    boolean isRegistered;
     /** Null until the pull is done with this request. */
     @Nullable
     Outcome outcome;

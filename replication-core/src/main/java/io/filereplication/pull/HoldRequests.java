@@ -134,8 +134,9 @@ final class HoldRequests {
 
     /** Makes the next put of this file hash it again. On the owner. */
     void onRegistered(FileEntry entry) {
-        if (!recent.isEmpty()) {
-            recent.remove(new Content(entry));
+        Hold hold = recent.isEmpty() ? null : recent.remove(new Content(entry));
+        if (hold != null) {
+            hold.isRegistered = true;
         }
     }
 
@@ -197,7 +198,7 @@ final class HoldRequests {
             recent.remove(new Content(item.entry));
             if (item.isSmall() && !isBatch && !hold.isRunning) {
                 direct.add(hold);
-            } else {
+            } else if (!hold.isRegistered) {
                 recent.put(new Content(item.entry), hold);
             }
         }

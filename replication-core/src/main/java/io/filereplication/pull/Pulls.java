@@ -40,8 +40,9 @@ import org.slf4j.LoggerFactory;
  *                      +--5-- AwaitsRetry <-------------------------------+
  * </pre>
  *
- * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. If all of them fail, the pull
- * is retried for as long as its version is needed, and continues its partial file. The {@link PublishWorker} renames kept files to their paths.
+ * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. Nobody reports that a peer has
+ * died: its connection breaks, or it stays silent until a timeout. If all peers fail, the pull is retried for as long as its version is
+ * needed, and continues its partial file. The {@link PublishWorker} renames kept files to their paths.
  *
  * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to keep a file before its put is
  * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
@@ -128,9 +129,12 @@ final class Pulls {
         if (life == Life.REPLAYING) {
             return;
         }
-        if (wanted == null && parts.isRegistered(entry)) {
-            counters.add(PullNumber.SKIPPED_UNWANTED);
+        boolean isExcluded = wanted == null && parts.isRegistered(entry);
+        if (isExcluded) {
             removals.add(entry.path());
+        }
+        if (isExcluded && !changes.awaits(entry)) { // a change may wait for it since before its attributes changed
+            counters.add(PullNumber.SKIPPED_UNWANTED);
         } else if (!isNeeded(entry, wanted)) {
             counters.add(PullNumber.SUPERSEDED); // a later event has the newer version
         } else if (files.isPublished(entry)) {

@@ -165,6 +165,17 @@ class GoodBytesTest {
         assertThat(request(file()).state()).isEqualTo(State.FETCHING);
     }
 
+    @Test
+    void aRequestThatArrivesAfterItsRegistrationDoesNotSpareTheNextPutItsHash() {
+        publish(PATH, LARGE);
+        request(file());
+        node.manifest.registerAgain(PATH, Attributes.NONE);
+        request(file());
+        node.run();
+
+        assertThat(request(file()).state()).isEqualTo(State.FETCHING);
+    }
+
     /** Otherwise the put would give up a member that hashes a huge file. */
     @Test
     void hashedBytesCountAsProgress() {

@@ -5,10 +5,12 @@ import static io.filereplication.pull.OneNode.PATH;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -64,6 +66,20 @@ class LaggingOwnerTest {
 
         node.assertHere(entry);
         assertThat(node.fetcher.asked).hasSize(1);
+    }
+
+    @Test
+    void aChangeEndsAlthoughTheFilterExcludedOneOfItsFilesBeforeItsEvent() {
+        try (OneNode picky = new OneNode(settings -> settings.filter((path, other) -> other.equals(Attributes.NONE)))) {
+            picky.fetcher.has(A, NEW);
+            picky.started().scheduler.neverRunOnCaller();
+            List<FileEntry> change = picky.manifest.change(List.of("a", "b"), NEW, A, List.of());
+            picky.manifest.registerAgain(FilePath.of("a"), Attributes.of(Map.of("tier", "cold")));
+            picky.run();
+
+            picky.assertHere(change.get(1));
+            assertThat(picky.puller.caughtUpIndex()).isEqualTo(picky.manifest.appliedIndex());
+        }
     }
 
     @Test
