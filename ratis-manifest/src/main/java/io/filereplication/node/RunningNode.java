@@ -1,5 +1,6 @@
 package io.filereplication.node;
 
+import io.filereplication.Problem;
 import io.filereplication.log.Closer;
 import io.filereplication.node.command.ControlServer;
 import io.filereplication.node.command.Requests;
@@ -150,7 +151,7 @@ public final class RunningNode implements AutoCloseable {
             ObjIntConsumer<String> counter = node.group().metrics()::countS3Request;
             S3Endpoint endpoint = parts.add(
                     s3.newBuilder(node.files()).setReplyListener(counter).start());
-            node.group().addProblemSource(endpoint::problem);
+            node.group().addProblemSource(Problem.Code.S3_KEYS_REJECTED, endpoint::problem);
             LOG.info(
                     "{}: serves S3 at {}://{}:{}",
                     node,

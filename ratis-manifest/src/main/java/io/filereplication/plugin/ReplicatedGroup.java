@@ -207,11 +207,18 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Adds the problem of {@code source}, while it has one, to the problems in this node's status; for example {@code S3Endpoint::problem}.
-     * Any thread calls the source, which must not block or throw.
+     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status. Any thread calls the source, which must not
+     * block or throw.
      */
-    public void addProblemSource(Supplier<Optional<Problem>> source) {
-        parts.status().addProblemSource(Objects.requireNonNull(source, "source"));
+    public void addProblemSource(Supplier<Optional<String>> source) {
+        addProblemSource(Problem.Code.UNKNOWN, source);
+    }
+
+    /** Like {@link #addProblemSource(Supplier)}, with a code: {@code addProblemSource(Code.S3_KEYS_REJECTED, endpoint::problem)}. */
+    public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
+        Objects.requireNonNull(code, "code");
+        Objects.requireNonNull(source, "source");
+        parts.status().addProblemSource(() -> source.get().map(code::problem));
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */

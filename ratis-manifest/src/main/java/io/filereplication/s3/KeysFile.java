@@ -1,6 +1,5 @@
 package io.filereplication.s3;
 
-import io.filereplication.Problem;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.FileSystemException;
@@ -109,8 +108,8 @@ final class KeysFile {
     }
 
     /** Says why the keys in use are not those of the file. */
-    Optional<Problem> problem() {
-        return Optional.ofNullable(problem).map(Problem.Code.S3_KEYS_REJECTED::problem);
+    Optional<String> problem() {
+        return Optional.ofNullable(problem);
     }
 
     private static String read(Path path) throws IOException {

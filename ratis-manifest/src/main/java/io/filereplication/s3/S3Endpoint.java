@@ -1,7 +1,6 @@
 package io.filereplication.s3;
 
 import io.filereplication.FileReplication;
-import io.filereplication.Problem;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.AccessDeniedException;
@@ -136,8 +135,8 @@ public final class S3Endpoint implements AutoCloseable {
         return address;
     }
 
-    /** Says why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
-    public Optional<Problem> problem() {
+    /** Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
+    public Optional<String> problem() {
         return shared.keys().problem();
     }
 

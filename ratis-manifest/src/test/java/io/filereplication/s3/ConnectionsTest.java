@@ -285,7 +285,7 @@ class ConnectionsTest extends WithEndpoint {
             keys.reload();
             keys.reload();
             assertThat(keys.get("owner")).isNotNull();
-            assertThat(keys.problem().orElseThrow().sentence())
+            assertThat(keys.problem().orElseThrow())
                     .contains("old keys", "Line ")
                     .doesNotContain(directory.toString());
         }
