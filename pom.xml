@@ -397,8 +397,8 @@
               <!-- Keeps the digests of the tests' trees out of the user's home directory. -->
               <XDG_CACHE_HOME>${project.build.directory}/cache</XDG_CACHE_HOME>
             </environmentVariables>
-            <!-- A cluster test waits much, so seven classes run at once. They keep two processors busy. -->
-            <forkCount>7</forkCount>
+            <!-- A cluster test waits much, so five classes run at once. They keep two processors busy. More would cost time, because a cluster that waits for a processor still sends heartbeats. -->
+            <forkCount>5</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <!-- Ends with the tests of snapshots, which wait least. -->
             <runOrder>alphabetical</runOrder>
