@@ -34,9 +34,9 @@ public final class Advice {
             case FILES_DISPLACED ->
                 "'restore --list' on this node shows them, and 'restore --replace PATH' brings one back";
             case SPLIT_BRAIN, LOGS_DIVERGED, NOT_A_MEMBER, NEVER_ADDED, REMOVED, MEMBER_TOO_OLD ->
-                "a node joins if it starts with --join, and 'member add' on a member adds it";
+                "setJoining is the option --join, and 'member add' on a member adds a node";
             case LISTENER_ALONE ->
-                "a node joins if it starts with --join, and 'member add --listener' on a member adds it";
+                "setJoining is the option --join, and 'member add --listener' on a member adds a listener";
             case ROLE_DIFFERS ->
                 "node.role is the role of a node, " + remove
                         + " removes it, --join lets it join, and 'member add --listener' adds a listener";
