@@ -988,9 +988,12 @@ abstract class FileReplicationContract {
         try (FileChange change = files().change().restore(version)) {
             change.commit();
         }
-        try (FileChange change = files().change()) {
-            assertThatThrownBy(() -> change.restore(version)).isInstanceOf(StorageException.class);
-        }
+        // The restored version leaves the trash in the background.
+        soon().untilAsserted(() -> {
+            try (FileChange change = files().change()) {
+                assertThatThrownBy(() -> change.restore(version)).isInstanceOf(StorageException.class);
+            }
+        });
         try (FileChange change =
                 files().change().restore(files().versions("once/").get(0))) {
             assertThatThrownBy(change::commit).isInstanceOf(ChangeRefusedException.class);
