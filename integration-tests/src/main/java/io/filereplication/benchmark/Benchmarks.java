@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
@@ -34,12 +35,18 @@ public final class Benchmarks {
         boolean quick = Boolean.getBoolean("benchmark.quick");
         Path target = Path.of("target").toAbsolutePath();
         for (String name : names) {
-            Report report = new Report(name, Instant.now(), Machine.here(), System.out);
             try (Workspace workspace = Workspace.create(target)) {
+                if (name.equals("s3") && !OwnNetwork.isInside() && ShapedNetwork.isAvailable(workspace)) {
+                    if (OwnNetwork.run(name, workspace) != 0) {
+                        throw new IOException("The benchmark s3 has failed");
+                    }
+                    continue;
+                }
+                Report report = new Report(name, Instant.now(), Machine.here(), System.out);
                 run(name, workspace, report, quick);
+                report.end();
+                System.out.println(report.write(target.resolve("benchmarks")));
             }
-            report.end();
-            System.out.println(report.write(target.resolve("benchmarks")));
         }
         // Does not wait for threads that Ratis has left behind.
         System.exit(0);

@@ -1,5 +1,9 @@
 package io.filereplication.benchmark;
 
+import java.util.LinkedHashMap;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.ArrayList;
 import static io.filereplication.benchmark.S3Servers.BUCKET;
 import static io.filereplication.benchmark.S3Settings.name;
 import static io.filereplication.benchmark.S3Workload.during;
@@ -16,21 +20,33 @@ import java.util.Set;
 import java.util.function.LongPredicate;
 
 /**
- * The benchmark {@code s3}: the same requests against three nodes of ours and of other stores, one store after the other. A store that fails a
+ * The benchmark {@code s3}: the same requests against three nodes of ours and of other stores, in turns. A store that fails a
  * request gets no figure for that row.
  */
 final class S3Benchmark {
     private static final int PART_BYTES = 16 << 20;
     private static final int HUGE_PART_BYTES = 512 << 20;
     private static final int MAX_WARM_UP_BYTES = 64 << 20;
+    private static final Duration COLD_TIME = Duration.ofMinutes(1);
 
     private final Workspace workspace;
     private final Report report;
     private final S3Settings settings;
+    /** The values of all turns, in the order of the report. */
+    private final Map<Name, List<Double>> values = new LinkedHashMap<>();
+
+    /** The speeds of the current turn. */
     private final Map<Figure, Map<Store, Double>> speeds = new EnumMap<>(Figure.class);
+    /** The stores that flushed the disk less than once for each small put. They are not compared at small puts. */
+    private final Set<Store> notDurable = EnumSet.noneOf(Store.class);
+
+    private int turn;
+
+    private record Name(String name, String unit, String goal) {}
 
     /** A speed, with our goal as a multiple of the fastest other store. */
     private enum Figure {
+        PUT_4K_COLD("PUT", 1, 1),
         PUT_4K("PUT", 1, 1.5),
         GET_4K("GET", 1, 1),
         LIST("key", 1, 3),
@@ -73,19 +89,32 @@ final class S3Benchmark {
 
     void run() throws Exception {
         report.describe(settings.toString());
-        for (Store store : settings.stores()) {
-            if (!S3Stores.isInstalled(store)) {
-                report.describe(name(store) + " is not in the PATH, and is left out");
-            } else if (settings.rows().stream()
-                    .anyMatch(row -> row != Row.HEAP && (row != Row.CROWD || store == Store.FR))) {
-                try (S3Servers servers = new S3Servers(workspace)) {
-                    new Rows(store, servers).run();
-                }
+        for (turn = 0; turn < settings.turns(); turn++) {
+            speeds.clear();
+            for (Store store : settings.stores()) {
+                run(store);
             }
+            speeds.forEach(this::compare);
         }
-        speeds.forEach(this::compare);
+        values.forEach((name, all) -> report.add(Result.of(name.name(), name.unit(), name.goal(), all)));
         if (has(Row.HEAP) && settings.stores().contains(Store.FR)) {
             smallHeap();
+        }
+    }
+
+    private void run(Store store) throws Exception {
+        if (!S3Stores.isInstalled(store)) {
+            describeOnce(name(store) + " is not in the PATH, and is left out");
+        } else if (settings.rows().stream().anyMatch(row -> row != Row.HEAP && (row != Row.CROWD || store == Store.FR))) {
+            try (S3Servers servers = new S3Servers(workspace)) {
+                new Rows(store, servers).run();
+            }
+        }
+    }
+
+    private void describeOnce(String line) {
+        if (turn == 0) {
+            report.describe(line);
         }
     }
 
@@ -93,17 +122,22 @@ final class S3Benchmark {
         return !Collections.disjoint(settings.rows(), Set.of(rows));
     }
 
+    private void collect(String name, String unit, String goal, double value) {
+        if (Double.isFinite(value)) {
+            values.computeIfAbsent(new Name("s3_" + name, unit, goal), unused -> new ArrayList<>()).add(value);
+        }
+    }
+
     private void compare(Figure figure, Map<Store, Double> speed) {
-        Double ours = speed.get(Store.FR);
-        if (ours != null) {
-            speed.entrySet().stream()
-                    .filter(peer -> peer.getKey() != Store.FR)
-                    .max(Map.Entry.comparingByValue())
-                    .ifPresent(fastest -> report.add(Result.once(
-                            "s3_" + name(figure) + "_vs_fastest",
-                            "ratio",
-                            ">= " + figure.goal + " of " + name(fastest.getKey()),
-                            ours / fastest.getValue())));
+        double ours = speed.getOrDefault(Store.FR, Double.NaN);
+        boolean isSmallPut = figure == Figure.PUT_4K || figure == Figure.PUT_4K_COLD;
+        speed.entrySet().stream()
+                .filter(peer -> peer.getKey() != Store.FR && !(isSmallPut && notDurable.contains(peer.getKey())))
+                .mapToDouble(Map.Entry::getValue)
+                .max()
+                .ifPresent(fastest -> collect(name(figure) + "_vs_fastest", "ratio", ">= " + figure.goal, ours / fastest));
+        if (figure == Figure.PUT_4K) {
+            collect("put_4k_vs_minio", "ratio", ">= 1.2", ours / speed.getOrDefault(Store.MINIO, Double.NaN));
         }
     }
 
@@ -161,7 +195,7 @@ final class S3Benchmark {
         }
 
         void run() throws Exception {
-            if (!attempt("start", () -> report.describe(name(store) + ": " + stores.start(store)))) {
+            if (!attempt("start", () -> describeOnce(name(store) + ": " + stores.start(store)))) {
                 return;
             }
             if (has(Row.PUT, Row.GET, Row.LIST) || (has(Row.CROWD) && store == Store.FR)) {
@@ -188,11 +222,11 @@ final class S3Benchmark {
         }
 
         private void small() throws Exception {
-            LongPredicate warmUp = during(settings.warmUp());
-            workload.fill();
             if (has(Row.PUT)) {
-                workload.putSmall(warmUp);
-                attempt("put", () -> add(Figure.PUT_4K, () -> workload.putSmall(during(settings.time()))));
+                attempt("put", this::smallPuts);
+            }
+            if (has(Row.GET, Row.LIST, Row.CROWD)) {
+                workload.fill();
             }
             servers.settle();
             if (has(Row.GET)) {
@@ -201,8 +235,31 @@ final class S3Benchmark {
             if (has(Row.LIST)) {
                 attempt("list", () -> addWarm(Figure.LIST, 12, workload::list));
             }
-            if (has(Row.CROWD) && store == Store.FR) {
+            if (has(Row.CROWD) && store == Store.FR && turn == 0) {
                 new S3Crowd(servers, workload, stores.httpPort(), settings.time(), report).run();
+            }
+        }
+
+        private void smallPuts() throws Exception {
+            Duration coldTime = Collections.min(List.of(COLD_TIME, settings.warmUp()));
+            Cost cold = cost(servers, () -> workload.putSmall(during(coldTime)));
+            add(Figure.PUT_4K_COLD, cold);
+            workload.putSmall(during(settings.warmUp().minus(coldTime)));
+            servers.settle();
+            double flushes = servers.flushes();
+            long proposals = stores.proposals();
+            Cost warm = cost(servers, () -> workload.putSmall(during(settings.time())));
+            add(Figure.PUT_4K, warm);
+
+            double syncs = (servers.flushes() - flushes) / warm.amount();
+            collect("put_4k_" + name(store) + "_syncs", "per PUT", "", syncs);
+            if (syncs < 1) {
+                notDurable.add(store);
+            }
+            if (store == Store.FR) {
+                double coldOverWarm = cold.amount() / cold.seconds() / (warm.amount() / warm.seconds());
+                collect("put_4k_cold_over_warm", "ratio", ">= 0.6", coldOverWarm);
+                collect("puts_per_log_entry", "puts", ">= 8", (double) warm.amount() / (stores.proposals() - proposals));
             }
         }
 
@@ -264,11 +321,11 @@ final class S3Benchmark {
         }
 
         private void add(Figure figure, Cost cost) {
-            String name = "s3_" + name(figure) + "_" + name(store);
+            String name = name(figure) + "_" + name(store);
             double amount = cost.amount() / figure.divisor;
             speeds.computeIfAbsent(figure, unused -> new EnumMap<>(Store.class)).put(store, amount / cost.seconds());
-            report.add(Result.once(name, figure.unit + "/s", "", amount / cost.seconds()));
-            report.add(Result.once(name + "_cpu", "us/" + figure.unit, "", cost.cpuSeconds() * 1e6 / amount));
+            collect(name, figure.unit + "/s", "", amount / cost.seconds());
+            collect(name + "_cpu", "us/" + figure.unit, "", cost.cpuSeconds() * 1e6 / amount);
         }
     }
 }

@@ -21,6 +21,7 @@ final class S3Servers implements AutoCloseable {
     /** Servers that use less of one processor have no work left. */
     private static final double IDLE = 0.15;
 
+    private static final int FLUSH_COLUMN = 15;
     private static final int SHOWN_LOG_CHARS = 2_000;
 
     final Path home;
@@ -110,6 +111,18 @@ final class S3Servers implements AutoCloseable {
                         .mapToLong(Duration::toMillis)
                         .sum()
                 / 1e3;
+    }
+
+    /**
+     * The cache flushes of the servers' disk so far, or NaN if Linux does not count them. They include those of {@code O_DSYNC}. Syncs
+     * at the same moment share a flush.
+     */
+    double flushes() throws IOException {
+        Path device = Path.of(Files.getFileStore(home).name());
+        Path block = Path.of("/sys/class/block").resolve((Files.exists(device) ? device.toRealPath() : device).getFileName());
+        Path counters = block.resolve(Files.exists(block.resolve("partition")) ? "../stat" : "stat");
+        String[] columns = Files.exists(counters) ? Files.readString(counters).strip().split(" +", -1) : new String[0];
+        return columns.length > FLUSH_COLUMN ? Double.parseDouble(columns[FLUSH_COLUMN]) : Double.NaN;
     }
 
     /** Waits for the work that follows a reply, such as the third copy, so that it does not slow the next row. */

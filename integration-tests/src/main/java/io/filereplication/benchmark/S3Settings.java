@@ -10,14 +10,15 @@ import java.util.stream.Stream;
 /**
  * The selection and sizes of {@link S3Benchmark}, from the system properties that docs/performance.md lists.
  *
+ * @param turns how often each store runs
  * @param time the length of a measurement with many requests
- * @param warmUp the time of small puts before the first measurement. Other rows warm up for a part of it
+ * @param warmUp the time of small puts before their warm measurement. Other rows warm up for a part of it
  * @param keys the number of small objects that are listed and read
  * @param largeBytes the size of a large object
  * @param hugeBytes the size of the object for a node with a small heap
  */
 record S3Settings(
-        Set<Store> stores, Set<Row> rows, Duration time, Duration warmUp, int keys, long largeBytes, long hugeBytes) {
+        Set<Store> stores, Set<Row> rows, int turns, Duration time, Duration warmUp, int keys, long largeBytes, long hugeBytes) {
     enum Store {
         FR,
         MINIO,
@@ -42,9 +43,10 @@ record S3Settings(
         return new S3Settings(
                 selected("s3.stores", Store.class),
                 selected("s3.rows", Row.class),
+                number("s3.turns", 1, 100),
                 // The slow connections of the crowd would time out after a minute.
                 Duration.ofSeconds(number("s3.seconds", quick ? 1 : 4, 40)),
-                Duration.ofSeconds(number("s3.warmup", quick ? 1 : 24, 3_600)),
+                Duration.ofSeconds(number("s3.warmup", quick ? 1 : 60, 3_600)),
                 number("s3.keys", quick ? 100 : 3_000, 1_000_000),
                 (long) number("s3.mib", quick ? 12 : 1_024, 5_120) << 20,
                 number("s3.heap.mb", quick ? 50 : 10_000, 50_000) * 1_000_000L);

@@ -1,5 +1,7 @@
 package io.filereplication.benchmark;
 
+import java.util.regex.Pattern;
+import java.time.Duration;
 import static io.filereplication.cluster.S3Connection.KEY_ID;
 import static io.filereplication.cluster.S3Connection.SECRET;
 
@@ -18,18 +20,19 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Starts each S3 store with three disks. Its processes listen only on loopback, and contact nothing else. Each method returns the version and the
+ * Starts each S3 store as three processes. Its processes listen only on loopback, and contact nothing else. Each method returns the version and the
  * settings, for the report.
  */
 final class S3Stores {
     static final int NODES = 3;
 
     private static final String HOST = "127.0.0.1";
+    private static final Pattern PROPOSALS = Pattern.compile("(?m)^file_replication_\\w*proposals_total\\{.*} (\\S+)$");
     private static final Path PRODUCT = Path.of("../ratis-manifest");
 
     private final Workspace workspace;
     private final S3Servers servers;
-    private int httpPort;
+    private List<Integer> httpPorts = List.of();
 
     S3Stores(Workspace workspace, S3Servers servers) {
         this.workspace = workspace;
@@ -56,7 +59,21 @@ final class S3Stores {
 
     /** The port of {@code /health} on our first node. */
     int httpPort() {
-        return httpPort;
+        return httpPorts.get(0);
+    }
+
+    /** The log entries that our nodes have proposed. 0 for another store. */
+    long proposals() throws IOException {
+        double sum = 0;
+        for (int port : httpPorts) {
+            try (S3Connection http = new S3Connection(port, Duration.ofMinutes(1))) {
+                sum += PROPOSALS.matcher(http.call("GET", "/metrics").requireSuccess().body())
+                        .results()
+                        .mapToDouble(line -> Double.parseDouble(line.group(1)))
+                        .sum();
+            }
+        }
+        return Math.round(sum);
     }
 
     /** Starts {@code fr node} with the launcher and the jar of the archive. */
@@ -72,13 +89,13 @@ final class S3Stores {
                 .mapToObj(node -> "--peer=n" + node + "=" + address(FreePorts.next()) + ":" + FreePorts.next())
                 .toList();
         String options = javaOptions + " " + System.getProperty("benchmark.node.options", "");
-        httpPort = FreePorts.next();
+        httpPorts = ports().subList(0, nodes);
         for (int node = 0; node < nodes; node++) {
             int port = FreePorts.next();
             List<String> command = new ArrayList<>(List.of("sh", fr.toString(), "node", "--secrets=secret"));
             command.addAll(List.of("--id=n" + node, "--dir=n" + node, "--socket=" + socket()));
             command.addAll(List.of("--s3=" + address(port), "-D", "node.s3.keys=" + keys));
-            command.add("--http=" + address(node == 0 ? httpPort : FreePorts.next()));
+            command.add("--http=" + address(httpPorts.get(node)));
             command.addAll(peers);
             servers.start(port, Map.of("JAVA_HOME", javaHome, "JDK_JAVA_OPTIONS", options), command);
         }
@@ -93,9 +110,7 @@ final class S3Stores {
         }
     }
 
-    /** One process, because MinIO does not form a cluster on loopback inside a container. That saves it all traffic between nodes. */
     private String minio() throws IOException, InterruptedException {
-        int port = FreePorts.next();
         Map<String, String> environment = Map.of(
                 "MINIO_ROOT_USER", KEY_ID,
                 "MINIO_ROOT_PASSWORD", SECRET,
@@ -105,10 +120,17 @@ final class S3Stores {
                 // Allows directories on the system's disk as drives.
                 "MINIO_CI_CD", "on",
                 "MINIO_STORAGE_CLASS_STANDARD", "EC:1");
-        String drives = servers.home + "/drive{1..." + NODES + "}";
-        servers.start(port, environment, List.of("minio", "server", "--address", address(port), drives));
-        return firstLine(servers.run("minio", "--version"))
-                + ": ONE process with three drives, erasure code 2+1, which writes 1.5 copies; syncs by default";
+        List<Integer> ports = ports();
+        List<String> drives = ports.stream()
+                .map(port -> "http://" + OwnNetwork.address() + ":" + port + servers.home + "/drive" + port)
+                .toList();
+        for (int port : ports) {
+            List<String> command = new ArrayList<>(List.of("minio", "server", "--address"));
+            command.add(OwnNetwork.isInside() ? ":" + port : address(port));
+            command.addAll(drives);
+            servers.start(port, environment, command);
+        }
+        return firstLine(servers.run("minio", "--version")) + ": erasure code 2+1, which writes 1.5 copies; syncs by default";
     }
 
     private String seaweedFs() throws IOException, InterruptedException {
@@ -148,7 +170,7 @@ final class S3Stores {
         });
         return "SeaweedFS " + firstLine(servers.run("weed", "version"))
                 + ": master, volume server, filer and S3 in each node, replication 002, fs.configure -fsync;"
-                + " the filers copy their LevelDB metadata after the reply. Version 4.18 syncs no put over S3 even so";
+                + " the filers copy their LevelDB metadata after the reply";
     }
 
     private String garage() throws IOException, InterruptedException {

@@ -45,7 +45,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
             workspace.end(newNamespace(workspace));
             return true;
         } catch (IOException e) {
-            System.err.println("The benchmark links needs root, and is left out. " + e.getMessage());
+            System.err.println("Network namespaces need root: links is left out, and s3 runs on loopback. " + e.getMessage());
             return false;
         }
     }
