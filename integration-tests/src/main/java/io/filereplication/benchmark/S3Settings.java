@@ -8,7 +8,7 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * The selection and sizes of {@link S3Benchmark}, from the system properties that docs/performance.md lists.
+ * The selection and sizes of {@link S3Benchmark}, from the system properties that docs/internals/benchmarks.md lists.
  *
  * @param turns how often each store runs
  * @param time the length of a measurement with many requests

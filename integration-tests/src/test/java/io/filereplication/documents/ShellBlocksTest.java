@@ -10,11 +10,11 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Documents contain shell blocks only where a test runs them: two in README.md (ReadmeTest), and all in docs/cli.md (CommandLineIT),
- * docs/operations.md (OperationsIT) and docs/reading.md (ReadingIT). The exception is docs/performance.md, which contains benchmarks.
+ * docs/operations.md (OperationsIT) and docs/reading.md (ReadingIT). The exception is docs/internals/benchmarks.md.
  */
 class ShellBlocksTest {
     private static final int IN_README = 2;
-    private static final Set<String> RUN_WHOLE = Set.of("cli.md", "operations.md", "performance.md", "reading.md");
+    private static final Set<String> RUN_WHOLE = Set.of("benchmarks.md", "cli.md", "operations.md", "reading.md");
 
     @Test
     void everyShellBlockIsRunByATest() throws Exception {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /**
  * At its start, a node reads its journal once and no published file. {@code -Dstart.files=1000000} measures the figure in
- * docs/performance.md.
+ * docs/internals/benchmarks.md.
  */
 final class StoreStartTest {
     private static final int FILES = Integer.getInteger("start.files", 20_000);
