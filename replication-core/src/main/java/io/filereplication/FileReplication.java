@@ -1,12 +1,15 @@
 package io.filereplication;
 
+import io.filereplication.ChangeRefusedException.Reason;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -55,6 +58,31 @@ public interface FileReplication {
 
     /** Begins an atomic change of several files. */
     FileChange change();
+
+    /**
+     * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true on the current
+     * manifest. This is faster than waiting before those reads, because the round trip runs beside the replication of the bytes. Blocks like
+     * {@link FileChange#commitAsync}. A change that is committed after the check goes unnoticed: only {@link FileChange#expect} is atomic.
+     *
+     * @param condition called at most once, on a thread of the plugin. It may read the manifest, and must not block
+     * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT} without a quorum
+     */
+    default CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
+        return awaitCurrent()
+                .handle((current, failure) -> Optional.ofNullable(failure))
+                .thenCompose(failure -> {
+                    try (change) {
+                        if (failure.isEmpty() && condition.getAsBoolean()) {
+                            return change.commitAsync();
+                        }
+                        Reason reason = failure.isEmpty() ? Reason.CONFLICT : Reason.NOT_SENT;
+                        String why = failure.map(cause -> "was not checked: " + cause.getMessage())
+                                .orElse("is false");
+                        return CompletableFuture.failedFuture(
+                                new ChangeRefusedException(reason, "The condition of the change " + why, Map.of()));
+                    }
+                });
+    }
 
     /**
      * Registers the file that already exists at {@code path} below the storage root. Runs on a worker. See

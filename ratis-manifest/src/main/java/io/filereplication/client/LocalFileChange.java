@@ -11,6 +11,7 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum.Need;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
@@ -18,6 +19,7 @@ import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Recipe;
 import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.wire.Protocol;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -36,7 +38,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,8 +48,8 @@ import org.slf4j.LoggerFactory;
 /**
  * The {@link FileChange} of a real node. Keeps the bytes of its puts until the outcome is known. Not thread-safe.
  *
- * <p>{@code put} copies the bytes to this node's disk. A commit then passes {@link #submit()}, {@link #propose} (the write quorum),
- * {@link #writeToLog} and {@link #publish}. If the round ends before the log entry is applied, it starts again at {@link #propose}.
+ * <p>{@code put} copies the bytes to this node's disk. A commit then passes {@link #submit()}, {@link #propose} (the write quorum and the log),
+ * {@link #awaitOutcome} and {@link #publish}. If the round ends before the log entry is applied, it starts again at {@link #propose}.
  */
 final class LocalFileChange implements FileChange {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileChange.class);
@@ -60,6 +64,7 @@ final class LocalFileChange implements FileChange {
 
     private final PendingCalls pending;
     private final LocalNode node;
+    private final Combiner combiner;
     private final ChangeDraft draft = new ChangeDraft();
     /** The bytes of the puts. They are kept until the outcome of the change is known here. */
     private final Map<FilePath, PendingFile> puts = new LinkedHashMap<>();
@@ -75,14 +80,18 @@ final class LocalFileChange implements FileChange {
     /** The recipes of concatenations. They are never registered. */
     private final List<PendingFile> recipes = new ArrayList<>();
 
+    private final EarlyHolds early;
+
     private int copies;
     private boolean isPartOfTree;
     /** True once the kept bytes are released. Read by other threads. */
     private volatile boolean isReleased;
 
-    LocalFileChange(PendingCalls pending, LocalNode node) {
+    LocalFileChange(PendingCalls pending, LocalNode node, Combiner combiner) {
         this.pending = pending;
         this.node = node;
+        this.combiner = combiner;
+        this.early = new EarlyHolds(node.writeQuorum(), node.manifest());
         this.copies = node.copies();
     }
 
@@ -102,7 +111,7 @@ final class LocalFileChange implements FileChange {
     /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
     private PendingFile write(FilePath path, PutSource source) throws IOException, StorageException {
         draft.requireNew(path);
-        limitOpenFiles();
+        beforeNextFile();
         try (PutFile file = beginPut(path, source.sizeHint())) {
             ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()));
             long copied = 0;
@@ -134,7 +143,7 @@ final class LocalFileChange implements FileChange {
             @Override
             public Sha256 finish(Attributes attributes) throws StorageException {
                 draft.requireNew(path);
-                limitOpenFiles();
+                beforeNextFile();
                 PendingFile complete = opened(file.finish());
                 add(complete, attributes);
                 return complete.sha256();
@@ -160,7 +169,8 @@ final class LocalFileChange implements FileChange {
         return file;
     }
 
-    private void limitOpenFiles() throws StorageException {
+    private void beforeNextFile() throws StorageException {
+        early.sendIfFull(copies);
         if (open.size() >= MAX_OPEN_FILES) {
             syncOpenFiles();
         }
@@ -195,6 +205,7 @@ final class LocalFileChange implements FileChange {
     LocalFileChange add(PendingFile file, Attributes attributes) {
         puts.put(file.path(), file);
         draft.put(file.path(), file.sha256(), file.sizeBytes(), node.clock().instant(), attributes);
+        early.add(new FileToHold(file.path(), file.sha256(), file.sizeBytes(), attributes));
         return this;
     }
 
@@ -279,7 +290,7 @@ final class LocalFileChange implements FileChange {
     private void keep(FileEntry source, FilePath target, boolean mayLink)
             throws IOException, StorageException, InterruptedException {
         draft.requireNew(target);
-        limitOpenFiles();
+        beforeNextFile();
         Sources sources = new Sources(node);
         PendingFile linked = mayLink ? sources.link(source, target) : null;
         puts.put(target, linked != null ? linked : opened(sources.concatenate(target, List.of(source))));
@@ -290,7 +301,7 @@ final class LocalFileChange implements FileChange {
     public FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         draft.requireParts(target, parts);
-        limitOpenFiles();
+        beforeNextFile();
         CompletableFuture<?> recipe = offerRecipe(target, parts);
         try {
             add(opened(new Sources(node).concatenate(target, parts)), attributes);
@@ -365,11 +376,16 @@ final class LocalFileChange implements FileChange {
     }
 
     CompletableFuture<List<FileEntry>> submit() {
+        return submit(null);
+    }
+
+    /** {@code condition} is that of {@link LocalFileReplication#commitIf}. */
+    CompletableFuture<List<FileEntry>> submit(@Nullable BooleanSupplier condition) {
         Change change = draft.commit(node.manifest(), node.clock().instant());
         CompletableFuture<List<FileEntry>> done = new CompletableFuture<>();
         boolean submitted = false;
         try {
-            propose(change, done);
+            propose(change, condition, done);
             submitted = true;
             pending.track(toString(), done);
         } finally {
@@ -384,47 +400,28 @@ final class LocalFileChange implements FileChange {
      * Replicates the bytes to the write quorum, which includes this node if it will keep them, and then submits the change. The other voters fetch the bytes
      * while this node fsyncs them.
      */
-    private void propose(Change change, CompletableFuture<List<FileEntry>> done) {
+    private void propose(Change change, @Nullable BooleanSupplier condition, CompletableFuture<List<FileEntry>> done) {
         // Content that is registered already needs holders too: it may have fewer copies than this change requires.
         Set<FilePath> staying = change.puts().stream()
                 .filter(put -> willKeep(put, node.manifest().get(put.path())))
                 .map(Change.Put::path)
                 .collect(Collectors.toSet());
-        CompletableFuture<Long> held = change.puts().isEmpty()
-                ? CompletableFuture.completedFuture(ChangeDraft.NO_ROUND)
-                : hold(change.puts(), staying);
-        try {
-            syncOpenFiles();
-            for (PendingFile file : puts.values()) {
-                file.sync();
+        Need need = needOf(change.puts(), staying);
+        if (change.puts().isEmpty()) {
+            need.held().complete(ChangeDraft.NO_ROUND);
+        }
+        List<PendingFile> files =
+                Stream.concat(recipes.stream(), puts.values().stream()).toList();
+        Proposal proposal = new Proposal(node, change, files, need, condition, done);
+        var unused = proposal.submitted.whenComplete((call, failure) -> {
+            if (failure == null) {
+                awaitOutcome(change, staying, call, done);
+            } else {
+                release();
+                done.completeExceptionally(failure);
             }
-        } catch (StorageException e) {
-            held.cancel(false);
-            release();
-            done.completeExceptionally(node.health().diskFailed(e));
-            return;
-        }
-        if (held.isDone() && !held.isCompletedExceptionally()) {
-            writeToLog(change.inRound(held.join()), staying, done);
-            return;
-        }
-        var unused = held.whenCompleteAsync(
-                (round, failure) -> {
-                    boolean submitted = false;
-                    try {
-                        if (failure == null && !done.isDone()) {
-                            writeToLog(change.inRound(round), staying, done);
-                            submitted = true;
-                        } else if (failure != null) {
-                            done.completeExceptionally(Reasons.unwrap(failure));
-                        }
-                    } finally {
-                        if (!submitted) {
-                            release();
-                        }
-                    }
-                },
-                node.scheduler()::executeSoon);
+        });
+        combiner.commit(proposal);
     }
 
     /**
@@ -447,12 +444,16 @@ final class LocalFileChange implements FileChange {
     }
 
     /** @param staying the paths for which this node counts as a holder */
-    private CompletableFuture<Long> hold(List<Change.Put> files, Set<FilePath> staying) {
-        List<FileToHold> toHold = files.stream()
-                .map(put -> new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes()))
-                .map(file -> reused.contains(file.path()) ? file.trusting() : file)
-                .toList();
-        return node.writeQuorum().hold(toHold, copies, file -> staying.contains(file.path()), isPartOfTree);
+    private Need needOf(List<Change.Put> files, Set<FilePath> staying) {
+        Map<FileToHold, Boolean> isHere = new LinkedHashMap<>();
+        for (Change.Put put : files) {
+            FileToHold file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes());
+            isHere.put(reused.contains(put.path()) ? file.trusting() : file, staying.contains(put.path()));
+        }
+        Need need = early.takeOver(isHere, copies)
+                .orElseGet(() -> new Need(copies, isPartOfTree || files.size() > Protocol.MAX_HELD_FILES));
+        isHere.forEach(need::add);
+        return need;
     }
 
     /** Finds other holders if this node has counted itself, but another node was first to register the same content. */
@@ -467,7 +468,9 @@ final class LocalFileChange implements FileChange {
             publish(change, result, done);
             return;
         }
-        var unused = hold(leaving, Set.of())
+        Need need = needOf(leaving, Set.of());
+        var unused = node.writeQuorum().hold(List.of(need));
+        var unusedToo = need.held()
                 .whenCompleteAsync(
                         (round, failure) -> {
                             release();
@@ -482,8 +485,8 @@ final class LocalFileChange implements FileChange {
                         node.scheduler()::executeSoon);
     }
 
-    private void writeToLog(Change change, Set<FilePath> staying, CompletableFuture<List<FileEntry>> done) {
-        Writer.Pending pending = node.writer().submit(change);
+    private void awaitOutcome(
+            Change change, Set<FilePath> staying, Writer.Pending pending, CompletableFuture<List<FileEntry>> done) {
         var unused = pending.response().whenComplete((result, failure) -> {
             if (failure != null) {
                 done.completeExceptionally(failure);
@@ -501,7 +504,7 @@ final class LocalFileChange implements FileChange {
             } else if (result.outcome() == Outcome.EXPIRED
                     && !pending.response().isCompletedExceptionally()) {
                 // On a worker, because this may block until the queue has capacity.
-                node.scheduler().executeSoon(() -> propose(change, done));
+                node.scheduler().executeSoon(() -> propose(change, null, done));
             } else {
                 // This includes an expired change whose caller already got an OutcomeUnknownException. Its later() then
                 // reports that the change had no effect.
@@ -588,6 +591,7 @@ final class LocalFileChange implements FileChange {
     /** Releases the kept bytes when the outcome is known. Bytes of registered files stay until they are published; others are deleted. */
     private void release() {
         isReleased = true;
+        early.cancel();
         puts.values().forEach(PendingFile::close);
         recipes.forEach(PendingFile::close);
     }

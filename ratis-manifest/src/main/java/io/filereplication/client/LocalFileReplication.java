@@ -25,6 +25,7 @@ import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
@@ -36,6 +37,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -55,6 +57,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private final LocalNode node;
     private final Supplier<CompletableFuture<Void>> barrier;
+    private final Combiner combiner;
     private final TrashRequests trash;
     private final NodeLog log;
     private final PendingCalls pending = new PendingCalls();
@@ -62,8 +65,10 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private volatile boolean closed;
 
-    /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. */
-    public LocalFileReplication(LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash) {
+    /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the {@link Combiner}; the caller closes it. */
+    public LocalFileReplication(
+            LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash, Scheduler batches) {
+        this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
         this.trash = trash;
         this.node = node;
         this.barrier = barrier;
@@ -76,7 +81,17 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public LocalFileChange change() {
-        return new LocalFileChange(pending, node);
+        return new LocalFileChange(pending, node, combiner);
+    }
+
+    @Override
+    public CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
+        if (!(change instanceof LocalFileChange local)) {
+            return FileReplication.super.commitIf(change, condition);
+        }
+        try (local) {
+            return node.handOver(local.submit(Objects.requireNonNull(condition, "condition")));
+        }
     }
 
     /**

@@ -41,7 +41,7 @@ import org.slf4j.LoggerFactory;
  * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
  * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted meanwhile share the
- * next entry. There is no linger timer, which would delay an idle node. The writer sends the same bytes again until this node's own
+ * next entry, and so do the changes that the {@link Combiner} defers. The writer sends the same bytes again until this node's own
  * manifest shows the result. A caller that has a response therefore reads its own write on this node.
  *
  * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers. {@link #submit}
@@ -77,6 +77,9 @@ public final class Writer implements AutoCloseable {
     private final Deque<Call> waiting = new ArrayDeque<>();
     /** Tasks that complete futures. The queue lets {@link #close} find the tasks that no worker has taken yet. */
     private final Deque<Runnable> results = new ArrayDeque<>();
+
+    /** False while all waiting calls are deferred. */
+    private boolean isDue;
 
     private List<Call> inFlight = List.of();
     /** True while a worker sends or is about to send. */
@@ -160,6 +163,11 @@ public final class Writer implements AutoCloseable {
      * @return a call whose {@link Pending#response()} completes within the timeout
      */
     public Pending submit(Change change) {
+        return submit(change, false);
+    }
+
+    /** A deferred change takes its place in the queue, but is sent only with a later call that is not deferred, or after {@link #flush}. */
+    Pending submit(Change change, boolean isDeferred) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
         if (encoded.bytes() > settings.maxEntryBytes()) {
             return Pending.rejected(tooLarge(encoded, settings));
@@ -172,7 +180,13 @@ public final class Writer implements AutoCloseable {
                             + ": upgrade every member, then enable the format",
                     Map.of()));
         }
-        return add(new Call(change, encoded, 0, 0));
+        return add(new Call(change, encoded, 0, 0), isDeferred);
+    }
+
+    /** Sends the deferred changes. Never blocks. */
+    synchronized void flush() {
+        isDue = !waiting.isEmpty();
+        wake();
     }
 
     static ChangeRefusedException tooLarge(LogEntries.Encoded change, WriterSettings settings) {
@@ -188,17 +202,17 @@ public final class Writer implements AutoCloseable {
      * waits until it is applied here. Never blocks. Readers use {@link ReadBarrier}, which usually needs no entry.
      */
     public CompletableFuture<Void> awaitCurrent() {
-        return add(new Call(null, null, 0, 0)).response().thenApply(done -> null);
+        return add(new Call(null, null, 0, 0), false).response().thenApply(done -> null);
     }
 
     /** Ends {@code round}, if it is still the current round. */
     public Pending endRound(long round) {
-        return add(new Call(null, null, round, 0));
+        return add(new Call(null, null, round, 0), false);
     }
 
     /** Allows log entries of {@code format}. Nodes that do not know the format stop before this entry. */
     public Pending enableFormat(int format) {
-        return add(new Call(null, null, 0, format));
+        return add(new Call(null, null, 0, format), false);
     }
 
     /** A submitted call. */
@@ -270,7 +284,7 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    private Pending add(Call call) {
+    private Pending add(Call call, boolean isDeferred) {
         synchronized (this) {
             boolean hasCapacity;
             try {
@@ -293,6 +307,7 @@ public final class Writer implements AutoCloseable {
                 return Pending.rejected(ended());
             }
             call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
+            isDue = !isDeferred || (isDue && !waiting.isEmpty());
             waiting.add(call);
             operations += call.operations();
             bytes += call.bytes();
@@ -310,6 +325,7 @@ public final class Writer implements AutoCloseable {
         if (closed || session.isReplaced() || hasCapacity(call)) {
             return true;
         }
+        flush();
         if (call.change == null && call.endsRound == 0 && call.enablesFormat == 0) {
             // A barrier must not block its caller, and must not fail only because puts have filled the queue.
             return operations < 2L * settings.maxPendingOperations();
@@ -357,7 +373,7 @@ public final class Writer implements AutoCloseable {
     private void wake() {
         notifyAll();
         ByteString entry = session.toSend();
-        boolean isNew = entry == null ? session.isOpen() && !waiting.isEmpty() : entry != sent;
+        boolean isNew = entry == null ? session.isOpen() && isDue && !waiting.isEmpty() : entry != sent;
         if (isNew && started) {
             sendSoon();
         }
@@ -407,7 +423,7 @@ public final class Writer implements AutoCloseable {
         if (closed) {
             return null;
         }
-        if (session.isOpen() && !session.isBusy() && !waiting.isEmpty()) {
+        if (session.isOpen() && !session.isBusy() && isDue && !waiting.isEmpty()) {
             List<Call> calls = new ArrayList<>();
             List<LogEntries.Encoded> changes = new ArrayList<>();
             int entryOperations = 0;
@@ -515,6 +531,7 @@ public final class Writer implements AutoCloseable {
                 waiting.addFirst(inFlight.get(i));
             }
             inFlight = List.of();
+            isDue = true;
         } else {
             takeInFlight()
                     .forEach(call -> results.add(() ->

@@ -165,7 +165,8 @@ final class GroupFiles {
                 raft.histories().transport(members::all),
                 context.newScheduler("trash", 1),
                 context.random());
-        replication = context.own(new LocalFileReplication(local, raft.barrier()::await, trash));
+        replication = context.own(
+                new LocalFileReplication(local, raft.barrier()::await, trash, context.newScheduler("batches", 2)));
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */

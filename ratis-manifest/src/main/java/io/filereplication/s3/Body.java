@@ -134,6 +134,10 @@ final class Body implements AutoCloseable {
         return sizeBytes;
     }
 
+    boolean isInMemory() {
+        return file == null;
+    }
+
     /** The bytes of a body in memory. */
     ByteBuffer bytes() {
         return ByteBuffer.wrap(memory, 0, (int) sizeBytes);

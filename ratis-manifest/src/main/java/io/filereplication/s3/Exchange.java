@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>{@link #begin} verifies the signature, and waits until the manifest is current. Only then is it known which
- *       bucket a host name means.
+ *       bucket a host name means. A small PUT without conditions waits later, with the other puts of its batch.
  *   <li>A worker passes the bytes that have arrived through {@link Payload}, and returns. So no thread waits for a client.
  *   <li>After the last bytes are verified, the worker runs the operation.
  *   <li>{@link ReplySender} sends the result.
@@ -45,6 +45,8 @@ final class Exchange implements Operations.Caller, Documents.Holder {
     private static final int PIECE_BYTES = 256;
     /** A conditional put up to this size stays in memory, so that it can be committed again after a conflict. */
     private static final int MAX_REPEATABLE_BYTES = 1 << 20;
+    /** A put without conditions up to this size stays in memory, and needs no poll of its own. A larger body costs more than the poll. */
+    static final int MAX_UNPOLLED_BYTES = 128 * 1024;
 
     /** The calls to the connection. */
     interface Events {
@@ -110,11 +112,14 @@ final class Exchange implements Operations.Caller, Documents.Holder {
                     signature = verified;
                     // Spares the wait below. With a bucket in the host name, only admit may know that this is a put.
                     requireCapacity();
-                    return shared.operations().awaitCurrent().thenApply(current -> verified);
+                    admitted = admitUnpolled(verified);
+                    return admitted != null
+                            ? CompletableFuture.completedFuture(verified)
+                            : shared.operations().awaitCurrent().thenApply(current -> verified);
                 }),
                 verified -> {
                     try {
-                        admitted = admit(verified);
+                        admitted = admitted != null ? admitted : admit(verified);
                     } catch (S3Exception | RuntimeException e) {
                         failure = logged(e);
                     }
@@ -160,6 +165,28 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         boolean isInMemory =
                 !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes()));
         return new Admitted(request, key, payload, isInMemory);
+    }
+
+    /** Returns null if the request must wait for the current manifest. So does each request that would be rejected. */
+    private @Nullable Admitted admitUnpolled(Signature verified) {
+        Request request = verified.request();
+        if (!head.method().equals(HttpMethod.PUT)
+                || Conditions.areInWrite(request)
+                || shared.hosts().dependsOnBuckets(request)) {
+            return null;
+        }
+        try {
+            Admitted call = admit(verified);
+            long bytes = call.payload().declaredBytes();
+            // Half of the memory stays for conditional puts.
+            boolean isUnpolled = operation == Operation.PUT_OBJECT
+                    && bytes <= (shared.puts().isHalfFree() ? MAX_UNPOLLED_BYTES : Body.SMALL_DOCUMENT_BYTES)
+                    && shared.operations().mayPutUnpolled(call.request())
+                    && reservePut(bytes);
+            return isUnpolled ? new Admitted(call.request(), call.key(), call.payload(), true) : null;
+        } catch (S3Exception e) {
+            return null;
+        }
     }
 
     private void requireCapacity() throws S3Exception {

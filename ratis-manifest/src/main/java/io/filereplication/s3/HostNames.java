@@ -47,6 +47,11 @@ final class HostNames {
         return name.matches() ? name.group(1).toLowerCase(Locale.ROOT) : "";
     }
 
+    /** Returns true if the result of {@link #resolve} can depend on the buckets that exist. */
+    boolean dependsOnBuckets(Request request) {
+        return nameOf(request.header("host")).endsWith(LOCALHOST);
+    }
+
     /** Returns {@code request} with its bucket at the beginning of the path. */
     Request resolve(Request request, Predicate<String> isBucket) throws S3Exception {
         String host = nameOf(request.header("host"));

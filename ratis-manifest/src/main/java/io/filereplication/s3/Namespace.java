@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -30,7 +31,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Each request begins with {@link #awaitCurrent}. Every later read of the manifest therefore shows a state that the group had during
  * the request, so a 404 or a 412 from such a read is linearizable. A write that depends on a read expects the entry that was read, and is
- * {@linkplain #untilDecided decided again} if the log rejects it.
+ * {@linkplain #untilDecided decided again} if the log rejects it. Only a small PUT without conditions {@linkplain #commitIf waits later},
+ * beside the replication of its bytes.
  */
 final class Namespace {
     static final int MAX_PAGE = 1_000;
@@ -56,7 +58,7 @@ final class Namespace {
     private final Workers workers;
     private final InstantSource clock;
     private final AtomicLong nextNoteMillis = new AtomicLong();
-    /** The time of the first call of {@link #awaitCurrent} since the last success. */
+    /** The time of the first wait for a quorum since the last success. */
     private final AtomicLong waitsSinceMillis = new AtomicLong(NEVER);
 
     Namespace(FileReplication files, Workers workers, InstantSource clock) {
@@ -66,14 +68,41 @@ final class Namespace {
     }
 
     CompletableFuture<Void> awaitCurrent() {
+        CompletableFuture<Void> wait = beginWait();
+        var unused = Workers.now(files::awaitCurrent)
+                .handle((current, failure) -> failure == null ? endWait(wait) : wait.completeExceptionally(failure));
+        return orNoQuorum(wait);
+    }
+
+    /** Commits and closes a change that was made without {@link #awaitCurrent}. Without a quorum, it fails like that method and has no effect. */
+    CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
+        CompletableFuture<Void> wait = beginWait();
+        CompletableFuture<List<FileEntry>> commit =
+                files.commitIf(change, () -> endWait(wait) && condition.getAsBoolean());
+        var unused = commit.whenComplete((entries, failure) -> wait.complete(null));
+        return orNoQuorum(wait).thenCompose(current -> commit);
+    }
+
+    /** Returns false once requests have waited for a quorum for a while. */
+    boolean seemsToHaveQuorum() {
+        return clock.millis() - waitsSinceMillis.get() < MIN_QUORUM_MILLIS;
+    }
+
+    private CompletableFuture<Void> beginWait() {
         long now = clock.millis();
         long waited = now - waitsSinceMillis.accumulateAndGet(now, Math::min);
-        return Workers.now(files::awaitCurrent)
-                .thenRun(() -> waitsSinceMillis.set(NEVER))
-                // A success after the timeout counts too.
-                .copy()
-                .orTimeout(Math.max(MIN_QUORUM_MILLIS, QUORUM_MILLIS - waited), TimeUnit.MILLISECONDS)
-                .exceptionallyCompose(failure -> CompletableFuture.failedFuture(S3Exception.noQuorum()));
+        return new CompletableFuture<Void>()
+                .orTimeout(Math.max(MIN_QUORUM_MILLIS, QUORUM_MILLIS - waited), TimeUnit.MILLISECONDS);
+    }
+
+    /** Notes that the node has a quorum. Returns false if {@code wait} has timed out. */
+    private boolean endWait(CompletableFuture<Void> wait) {
+        waitsSinceMillis.set(NEVER);
+        return wait.complete(null);
+    }
+
+    private static CompletableFuture<Void> orNoQuorum(CompletableFuture<Void> wait) {
+        return wait.exceptionallyCompose(failure -> CompletableFuture.failedFuture(S3Exception.noQuorum()));
     }
 
     /** Runs {@code attempt} on this thread, and again on {@code pool} after each conflict. An unknown outcome is never retried. */

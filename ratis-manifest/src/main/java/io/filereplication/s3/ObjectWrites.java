@@ -7,11 +7,13 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
 import java.time.InstantSource;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
@@ -56,6 +58,46 @@ final class ObjectWrites {
                         .thenApply(entry -> Reply.empty(200).with(body));
             }
         });
+    }
+
+    /** Returns true if this node's manifest, which may be behind, has nothing against the put. Never blocks. */
+    boolean seemsToAccept(Request request) {
+        try {
+            namespace.requireBucket(request.bucket());
+            FilePath unused = target(request);
+            return namespace.seemsToHaveQuorum();
+        } catch (S3Exception e) {
+            return false;
+        }
+    }
+
+    /**
+     * Like {@link #put} for a request without conditions that has not waited for the current manifest, and whose body is in memory. The put
+     * depends on its bucket, and on the entry that it replaces, whose attributes and time it respects. If either was out of date, or the put is
+     * rejected, the request begins again like any other.
+     */
+    CompletableFuture<Reply> putUnpolled(Request request, Body body) throws S3Exception, StorageException {
+        FilePath path = ObjectName.of(request).newPath();
+        Workers.Step<Reply> again = () -> namespace
+                .awaitCurrent()
+                .thenCompose(current -> Workers.on(workers.writing, () -> {
+                    namespace.requireBucket(request.bucket());
+                    return put(request, body);
+                }));
+        FileEntry present = files.get(path);
+        Attributes attributes;
+        try {
+            attributes = Metadata.of(request).attributes(body.etag(), Map.of(), present, clock.instant());
+        } catch (S3Exception e) {
+            return Workers.now(again);
+        }
+        return namespace
+                .commitIf(
+                        body.put(path, attributes),
+                        () -> namespace.hasBucket(request.bucket()) && Objects.equals(files.get(path), present))
+                .thenApply(entries -> Reply.empty(200).with(body))
+                .exceptionallyCompose(failure ->
+                        Workers.isConflict(failure) ? Workers.now(again) : CompletableFuture.failedFuture(failure));
     }
 
     CompletableFuture<Reply> copy(Request request, Operations.Caller caller) throws S3Exception {

@@ -38,7 +38,16 @@ final class Operations {
         this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock);
     }
 
-    /** The first step of each request. Never blocks. */
+    /** Returns true if a PutObject without conditions may skip {@link #awaitCurrent}. Its body must then stay in memory. Never blocks. */
+    boolean mayPutUnpolled(Request request) {
+        return writes.seemsToAccept(request);
+    }
+
+    private static boolean isUnpolled(Operation operation, Request request, boolean isInMemory) {
+        return operation == Operation.PUT_OBJECT && isInMemory && !Conditions.areInWrite(request);
+    }
+
+    /** The first step of every other request. Never blocks. */
     CompletableFuture<Void> awaitCurrent() {
         return namespace.awaitCurrent();
     }
@@ -59,12 +68,13 @@ final class Operations {
     /** The second step: returns the receiver of the body, or rejects a request that needs no body to fail. Blocks. */
     Body openBody(Operation operation, Request request, Payload payload, boolean isInMemory)
             throws S3Exception, StorageException {
-        if (operation != Operation.LIST_BUCKETS && operation != Operation.CREATE_BUCKET) {
+        boolean isCurrent = !isUnpolled(operation, request, isInMemory);
+        if (isCurrent && operation != Operation.LIST_BUCKETS && operation != Operation.CREATE_BUCKET) {
             namespace.requireBucket(request.bucket());
         }
         ObjectName.requireNoVersion(request.parameter("versionId"), operation.isRead());
         Body body = new Body(files, workers.hashing, payload.checksums());
-        if (operation.storesBody()) {
+        if (isCurrent && operation.storesBody()) {
             FilePath path = operation == Operation.PUT_OBJECT ? writes.target(request) : uploads.target(request);
             if (!isInMemory) {
                 body.streamTo(path, payload.declaredBytes());
@@ -88,7 +98,10 @@ final class Operations {
                 buckets.listObjects(operation, request).now();
             case LIST_MULTIPART_UPLOADS -> uploads.listUploads(request).now();
             case DELETE_OBJECTS -> writes.deleteAll(request, body);
-            case PUT_OBJECT -> writes.put(request, body);
+            case PUT_OBJECT ->
+                isUnpolled(operation, request, body.isInMemory())
+                        ? writes.putUnpolled(request, body)
+                        : writes.put(request, body);
             case COPY_OBJECT -> writes.copy(request, caller);
             case GET_OBJECT -> reads.get(request, caller);
             case HEAD_OBJECT ->

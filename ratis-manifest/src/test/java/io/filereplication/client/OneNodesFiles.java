@@ -43,6 +43,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
@@ -75,8 +76,21 @@ final class OneNodesFiles {
     /** The files of all hold requests. */
     final List<FileToHold> toHold = new ArrayList<>();
 
+    /** The number of files in each hold request. */
+    final List<Integer> requests = new ArrayList<>();
+    /** Replaces the answers of the reachable members for some files. */
+    final Map<FilePath, HoldAnswer> exceptions = new HashMap<>();
+    /** Runs once during the next hold request. */
+    Runnable whileHolding = () -> {};
+    /** Implements {@code awaitCurrent}. */
+    Supplier<CompletableFuture<Void>> barrier;
+
     OneNodesFiles() throws StorageException {
         this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL);
+    }
+
+    OneNodesFiles(int maxPuts) throws StorageException {
+        this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL, maxPuts);
     }
 
     OneNodesFiles(ReplicationFilter filter) throws StorageException {
@@ -85,10 +99,15 @@ final class OneNodesFiles {
 
     /** A node that starts with the disk and the log of an earlier process. */
     OneNodesFiles(MemoryDisk storage, FakeLog log, ReplicationFilter filter) throws StorageException {
+        this(storage, log, filter, MAX_PUTS);
+    }
+
+    private OneNodesFiles(MemoryDisk storage, FakeLog log, ReplicationFilter filter, int maxPuts)
+            throws StorageException {
         this.storage = storage;
         this.log = log;
         StoreHost host = new StoreHost(FakeLog.GROUP, SELF, log.manifest, this::wants, this::endRound, time, CLOCK);
-        local = Store.open(storage, host, MAX_PUTS);
+        local = Store.open(storage, host, maxPuts);
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));
         PullerConfig config =
                 new PullerConfigBuilder().selfNodeId(SELF).filter(filter).build();
@@ -112,7 +131,8 @@ final class OneNodesFiles {
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         health = new WriteHealth(writer, time);
         node = new LocalNode(SELF, log.manifest, local, puller, writer, holders, health, 0, time, Runnable::run, CLOCK);
-        files = new LocalFileReplication(node, writer::awaitCurrent, trash(new byte[32], Map.of()));
+        barrier = writer::awaitCurrent;
+        files = new LocalFileReplication(node, () -> barrier.get(), trash(new byte[32], Map.of()), time);
         writer.start();
         time.runReady();
     }
@@ -139,11 +159,17 @@ final class OneNodesFiles {
 
     private List<HoldAnswer> hold(NodeId member, List<FileToHold> asked) throws FetchException {
         toHold.addAll(asked);
+        requests.add(asked.size());
+        Runnable now = whileHolding;
+        whileHolding = () -> {};
+        now.run();
         HoldAnswer answer = others.get(member);
         if (answer == null) {
             throw new FetchException(FetchException.Kind.UNREACHABLE, member + " is gone");
         }
-        return asked.stream().map(file -> answer).toList();
+        return asked.stream()
+                .map(file -> exceptions.getOrDefault(file.path(), answer))
+                .toList();
     }
 
     private boolean wants(FileEntry entry) {

@@ -21,6 +21,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class ConnectionsTest extends WithEndpoint {
+    /** A body that opens its change before its last byte. */
+    private static final String ON_DISK = "1".repeat(Exchange.MAX_UNPOLLED_BYTES) + "2";
+
     private static final Path TLS = Path.of("src", "test", "resources", "tls");
 
     @Test
@@ -42,7 +45,7 @@ class ConnectionsTest extends WithEndpoint {
         List<Call.Wire> stalled = new ArrayList<>();
         try {
             for (int i = 0; i < 100; i++) {
-                String text = s3.call("PUT", "/sales/" + i).body("12").text();
+                String text = s3.call("PUT", "/sales/" + i).body(ON_DISK).text();
                 stalled.add(new Call.Wire(s3.endpoint.address()).write(text.substring(0, text.length() - 1)));
             }
             eventually(() -> s3.openChanges.get() == 100);
@@ -346,7 +349,7 @@ class ConnectionsTest extends WithEndpoint {
         put("/sales/source", "1");
         CompletableFuture<Void> arrival = new CompletableFuture<>();
         s3.absent.put("sales/source", arrival);
-        String text = s3.call("PUT", "/sales/a").body("12").text();
+        String text = s3.call("PUT", "/sales/a").body(ON_DISK).text();
         try (Call.Wire put = new Call.Wire(s3.endpoint.address()).write(text.substring(0, text.length() - 1));
                 Call.Wire copy = new Call.Wire(s3.endpoint.address())
                         .write(s3.call("PUT", "/sales/b")

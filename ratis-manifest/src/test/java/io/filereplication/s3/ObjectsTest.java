@@ -24,7 +24,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -435,6 +438,59 @@ class ObjectsTest extends WithEndpoint {
         s3.current = () -> CompletableFuture.failedFuture(new TimeoutException());
         assertThat(send("GET", "/late/a").outcome()).isEqualTo("503 ServiceUnavailable");
         assertThat(send("GET", "/late").outcome()).isEqualTo("503 ServiceUnavailable");
+    }
+
+    /** Lets the next poll show that another node has made a change. */
+    private void isBehind(Callable<?> change) {
+        s3.current = () -> Workers.now(() -> {
+            s3.current = () -> CompletableFuture.completedFuture(null);
+            FutureTask<?> task = new FutureTask<>(change);
+            task.run();
+            return CompletableFuture.completedFuture(null);
+        });
+    }
+
+    @Test
+    void aSmallPutPollsOnceAndOnlyAfterItsBytesAreWritten() throws Exception {
+        List<Integer> openChanges = new CopyOnWriteArrayList<>();
+        s3.current = () -> {
+            openChanges.add(s3.openChanges.get());
+            return CompletableFuture.completedFuture(null);
+        };
+        put("/sales/a", "1");
+        assertThat(openChanges).containsExactly(1);
+    }
+
+    @Test
+    void aSmallPutRespectsTheWritesThatItsNodeHadNotApplied() throws Exception {
+        FilePath path = FilePath.of("sales/a");
+        isBehind(() -> s3.put(path, s3.keys, Attributes.of(Map.of("tier", "hot"))));
+        put("/sales/a", "1");
+        assertThat(send("GET", "/sales/a").body()).isEqualTo("1");
+        assertThat(s3.get(path).attributes().asMap()).containsEntry("tier", "hot");
+
+        isBehind(() -> s3.delete(path));
+        put("/sales/a/b", "2");
+        isBehind(() -> s3.write("sales/c", "3"));
+        assertThat(send("PUT", "/sales/c/d").outcome()).isEqualTo("409 PathConflict");
+
+        isBehind(() -> s3.write(".s3-markers/late/_", ""));
+        put("/late/a", "4");
+        s3.delete(FilePath.of("late/a"));
+        isBehind(() -> s3.delete(FilePath.of(".s3-markers/late/_")));
+        assertThat(send("PUT", "/late/b").outcome()).isEqualTo("404 NoSuchBucket");
+        assertThat(s3.paths("late/")).isEmpty();
+    }
+
+    @Test
+    void aSmallPutWithoutAQuorumWritesNothing() throws Exception {
+        s3.current = () -> CompletableFuture.failedFuture(new TimeoutException());
+        assertThat(send("PUT", "/sales/a").outcome()).isEqualTo("503 ServiceUnavailable");
+
+        s3.now = s3.now.plusSeconds(1);
+        s3.diskFailure = new StorageException("The disk is not needed any more");
+        assertThat(send("PUT", "/sales/a").outcome()).isEqualTo("503 ServiceUnavailable");
+        assertThat(s3.paths("sales/")).isEmpty();
     }
 
     @Test

@@ -99,7 +99,8 @@ class RequestFormsTest extends WithEndpoint {
     @ParameterizedTest
     @EnumSource
     void aClosedConnectionRegistersNothing(Call.Form form) throws Exception {
-        String text = put(form).text();
+        // Under this name, even a small body goes to the disk.
+        String text = put(form).header("host", "s3.localhost").text();
         try (Call.Wire wire = new Call.Wire(s3.endpoint.address())) {
             wire.write(text.substring(0, text.length() - 1));
             eventually(() -> s3.openChanges.get() == 1);

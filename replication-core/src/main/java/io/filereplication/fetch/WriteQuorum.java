@@ -26,7 +26,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -46,9 +45,9 @@ import org.slf4j.LoggerFactory;
  */
 public final class WriteQuorum {
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
-    private static final int MAX_BATCHES_PER_QUEUE = 2;
-    /** Leaves at least one batch to each queue, and one of the member's four permits to other groups. */
-    private static final int MAX_BATCHES_PER_MEMBER = 3;
+    private static final int MAX_MESSAGES_PER_QUEUE = 2;
+    /** Leaves at least one message to each queue, and one of the member's four permits to other groups. */
+    private static final int MAX_MESSAGES_PER_MEMBER = 3;
 
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(10), Duration.ofSeconds(1));
     /** A member fetches only a few files at a time, so these can be polled often. */
@@ -81,8 +80,8 @@ public final class WriteQuorum {
     private final boolean isRelaying;
     private final PeerHealth health;
     private final Map<NodeId, Member> members = new HashMap<>();
-    /** The calls that have not ended, the oldest first. */
-    private final Set<Call> open = new LinkedHashSet<>();
+    /** The needs that have not ended, the oldest first. */
+    private final Set<Need> open = new LinkedHashSet<>();
     /** See {@link #check}. */
     private Map<NodeId, String> blocked = Map.of();
     /** The first offer is being sent. */
@@ -125,55 +124,94 @@ public final class WriteQuorum {
         this.progressTimeout = progressTimeout;
     }
 
-    /** One call of {@link #hold}: some files and the number of holders that each needs. */
-    private static final class Call {
-        final long round;
-        final int copies;
-        final boolean isBulk;
-        /** False if no write depends on the call. */
-        final boolean isPut;
-        /** The number of files that still lack holders. */
-        int missing;
+    /** The files of one change, which get their quorum or fail together. One thread at a time adds files and passes the need on. */
+    public static final class Need {
+        private final boolean isBulk;
+        /** False if no write depends on the need. */
+        private final boolean isPut;
 
-        List<Wanted> files = List.of();
-        final long begunNanos;
-        final Map<NodeId, String> reasons = new TreeMap<>();
-        final CompletableFuture<Long> done = new CompletableFuture<>();
+        private final CompletableFuture<Long> held = new CompletableFuture<>();
+        private final List<Wanted> unsent = new ArrayList<>();
 
-        Call(long round, int copies, boolean isBulk, boolean isPut, long now) {
-            this.isPut = isPut;
-            this.begunNanos = now;
-            this.isBulk = isBulk;
-            this.round = round;
+        // Guarded by the quorum.
+        private final List<Wanted> files = new ArrayList<>();
+        private final Map<NodeId, String> reasons = new TreeMap<>();
+        private int copies;
+        private long round;
+        private long begunNanos;
+        /** The number of files that still lack holders, and one more while the caller may add files. */
+        private int missing = 1;
+
+        private Batch batch = new Batch();
+
+        /**
+         * Creates a need without files.
+         *
+         * @param copies the number of voters that must hold each file; 0 means a majority
+         * @param isBulk true for one of very many needs, or for very many files
+         */
+        public Need(int copies, boolean isBulk) {
+            this(copies, isBulk, true);
+        }
+
+        private Need(int copies, boolean isBulk, boolean isPut) {
             this.copies = copies;
+            this.isBulk = isBulk;
+            this.isPut = isPut;
+        }
+
+        /** Adds a file. {@code isHere} is true if this node holds the file, and will keep it. */
+        public void add(FileToHold file, boolean isHere) {
+            unsent.add(new Wanted(this, file, isHere));
+        }
+
+        public boolean isBulk() {
+            return isBulk;
+        }
+
+        /**
+         * Completes when a quorum holds each file, with the round of the holders' promises. Fails with {@link TooFewCopiesException} if too
+         * few voters can hold a file, or with {@link ChangeRefusedException} if the reason is that this node is not a member. Cancelling ends the requests.
+         */
+        public CompletableFuture<Long> held() {
+            return held;
         }
     }
 
+    /** The needs of one call of {@link #hold(List)}. */
+    private static final class Batch {
+        /** The members that have yet to respond for the first time. */
+        final Set<NodeId> silent = new HashSet<>();
+
+        final CompletableFuture<Void> answered = new CompletableFuture<>();
+    }
+
     private static final class Wanted {
-        final Call call;
+        final Need need;
         final FileToHold file;
+        final boolean isHere;
         /** Voters that have not been sent a request for this file yet. */
         final Deque<NodeId> next = new ArrayDeque<>();
 
         final List<HoldRequest> requests = new ArrayList<>();
         final Set<NodeId> holders = new HashSet<>();
 
-        /** The number of holders besides this node. */
-        final int needed;
+        /** The number of holders besides this node. Known when the requests begin. */
+        int needed;
 
-        Wanted(Call call, FileToHold file, int needed) {
-            this.needed = needed;
-            this.call = call;
+        Wanted(Need need, FileToHold file, boolean isHere) {
+            this.need = need;
             this.file = file;
+            this.isHere = isHere;
         }
 
         boolean isOver() {
-            return holders.size() >= needed || call.done.isDone();
+            return holders.size() >= needed || need.held.isDone();
         }
     }
 
     /**
-     * The request to one member to hold one file. Such requests are sent in batches, and are repeated until the file
+     * The request to one member to hold one file. Such requests share messages, and are repeated until the file
      * has its quorum.
      */
     private static final class HoldRequest {
@@ -207,13 +245,13 @@ public final class WriteQuorum {
         }
     }
 
-    /** Requests that wait to be sent, and the number of batches in flight. */
+    /** Requests that wait to be sent, and the number of messages in flight. */
     private static final class RequestQueue {
         final Deque<HoldRequest> waiting = new ArrayDeque<>();
-        int batches;
+        int messages;
         /**
-         * True if the member has held the small files of the last full batch at once, and more requests wait. Otherwise bulk work is sent one batch
-         * at a time: a member that works off a backlog must get the files in the same order as its relay, and two batches can overtake each other.
+         * True if the member has held the small files of the last full message at once, and more requests wait. Otherwise bulk work is sent one message
+         * at a time: a member that works off a backlog must get the files in the same order as its relay, and two messages can overtake each other.
          */
         boolean keepsUp;
     }
@@ -236,36 +274,49 @@ public final class WriteQuorum {
         }
     }
 
-    /**
-     * Completes when a quorum holds each of these files, with the round of the holders' promises. Fails with
-     * {@link TooFewCopiesException} if too few voters can hold a file, or with {@link ChangeRefusedException} if the
-     * reason is that this node is not a member.
-     *
-     * @param copies the number of voters that must hold each file; 0 means a majority
-     * @param isHere true if this node already holds the files, and will keep them
-     */
+    /** Returns the {@link Need#held} of files on which no write depends, so {@link #check} does not report their delays. */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
-        return hold(files, copies, file -> isHere, false, false);
+        Need need = new Need(copies, files.size() > Protocol.MAX_HELD_FILES, false);
+        files.forEach(file -> need.add(file, isHere));
+        var unused = hold(List.of(need));
+        return need.held;
     }
 
     /**
-     * Like {@link #hold(List, int, boolean)} for the files of a put, whose delays {@link #check} reports. This node counts as a holder of only
-     * some files.
+     * Makes a quorum hold the files of several changes. The needs share their requests, but each has its own result. Never blocks.
      *
-     * @param isBulk true for one of very many calls
+     * @return completes when waiting for the remaining needs would delay the others: a response has given a need its quorum, or each reachable
+     *     member has responded, or all needs have ended
      */
-    public CompletableFuture<Long> hold(
-            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk) {
-        return hold(files, copies, isHere, isBulk, true);
+    public CompletableFuture<Void> hold(List<Need> needs) {
+        CompletableFuture<?> started = start.get();
+        return started.thenComposeAsync(
+                        ready -> begin(needs, true), started.isDone() ? Runnable::run : scheduler::executeSoon)
+                .exceptionally(failure -> {
+                    needs.forEach(need -> need.held.completeExceptionally(failure));
+                    return null;
+                });
     }
 
-    private CompletableFuture<Long> hold(
-            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk, boolean isPut) {
-        CompletableFuture<?> started = start.get();
-        return started.isDone()
-                ? holdNow(files, copies, isHere, isBulk, isPut)
-                : started.thenComposeAsync(
-                        ready -> holdNow(files, copies, isHere, isBulk, isPut), scheduler::executeSoon);
+    /** Sends the requests for the files that {@code need} has so far. The caller adds the others, and then calls {@link #hold(List)}. */
+    public void holdEarly(Need need) {
+        if (start.get().isDone()) {
+            var unused = begin(List.of(need), false);
+        }
+    }
+
+    /** Returns true if a need that has not begun will send requests, unless the voters change. */
+    public boolean needsOthers(Need need) {
+        Set<NodeId> voters = need.unsent.isEmpty() ? Set.of() : membership.voters();
+        return need.unsent.stream().anyMatch(wanted -> copies(need, voters) > here(wanted, voters));
+    }
+
+    private static int copies(Need need, Set<NodeId> voters) {
+        return need.copies > 0 ? need.copies : voters.size() / 2 + 1;
+    }
+
+    private int here(Wanted wanted, Set<NodeId> voters) {
+        return wanted.isHere && voters.contains(self) ? 1 : 0;
     }
 
     /** Delays each later call until {@code ready} completes, by at most {@code timeout}. Without members, a call would fail at once. */
@@ -279,59 +330,66 @@ public final class WriteQuorum {
         };
     }
 
-    private CompletableFuture<Long> holdNow(
-            List<FileToHold> files, int copies, Predicate<FileToHold> isHere, boolean isBulk, boolean isPut) {
+    /** {@code isLast} is true if the needs get no more files. */
+    private CompletableFuture<Void> begin(List<Need> needs, boolean isLast) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();
-        int all = copies > 0 ? copies : voters.size() / 2 + 1;
-        Call call = new Call(round, all, isBulk || files.size() > Protocol.MAX_HELD_FILES, isPut, scheduler.nanoTime());
-        List<Wanted> lacking = files.stream()
-                .map(file -> new Wanted(call, file, all - (voters.contains(self) && isHere.test(file) ? 1 : 0)))
-                .filter(wanted -> wanted.needed > 0)
-                .toList();
-        if (lacking.isEmpty()) {
-            return CompletableFuture.completedFuture(round);
-        }
-        call.missing = lacking.size();
-        for (Wanted wanted : lacking) {
-            synchronized (this) {
-                begin(wanted, voters);
-            }
-            failIfHopeless(wanted);
-        }
+        Batch batch = new Batch();
+        List<Wanted> lacking = new ArrayList<>();
+        List<Need> met = new ArrayList<>();
+        // No worker takes the first request before the last one is in its queue.
         synchronized (this) {
-            call.files = lacking;
-            open.add(call);
-        }
-        var unused = call.done.whenComplete((held, failure) -> {
-            synchronized (this) {
-                open.remove(call);
+            for (Need need : needs) {
+                if (open.add(need)) {
+                    need.round = round;
+                    need.copies = copies(need, voters);
+                    need.begunNanos = scheduler.nanoTime();
+                    var unused = need.held.whenComplete((held, failure) -> forget(need));
+                }
+                need.batch = batch;
+                for (Wanted wanted : need.unsent) {
+                    wanted.needed = need.copies - here(wanted, voters);
+                    if (!wanted.isOver()) {
+                        need.missing++;
+                        need.files.add(wanted);
+                        lacking.add(wanted);
+                        begin(wanted, voters);
+                    }
+                }
+                need.unsent.clear();
+                if (isLast && --need.missing == 0) {
+                    met.add(need);
+                }
             }
-        });
-        return call.done;
+        }
+        met.forEach(need -> need.held.complete(need.round));
+        lacking.forEach(this::failIfHopeless);
+        var unused = CompletableFuture.allOf(needs.stream().map(Need::held).toArray(CompletableFuture[]::new))
+                .whenComplete((all, failure) -> batch.answered.complete(null));
+        return batch.answered;
+    }
+
+    private synchronized void forget(Need need) {
+        open.remove(need);
     }
 
     /**
-     * Fails the calls that have timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
+     * Fails the needs that have timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
      *
-     * @param withoutFiles the members with which no files can be exchanged, each with the reason. A call waits only 10 s for them
-     * @return why the oldest put that makes no progress lacks its quorum; empty if there is no such call
+     * @param withoutFiles the members with which no files can be exchanged, each with the reason. A need waits only 10 s for them
+     * @return why the oldest put that makes no progress lacks its quorum; empty if there is no such put
      */
     public Optional<String> check(Map<NodeId, String> withoutFiles) {
-        List<Call> slow;
+        List<Wanted> slow = new ArrayList<>();
         synchronized (this) {
             blocked = Map.copyOf(withoutFiles);
-            slow = open.stream()
-                    .takeWhile(call -> !isWithin(SLOW, call.begunNanos))
-                    .toList();
+            open.stream().takeWhile(need -> !isWithin(SLOW, need.begunNanos)).forEach(need -> slow.addAll(need.files));
         }
         Optional<String> stall = Optional.empty();
-        for (Call call : slow) {
-            for (Wanted wanted : call.files) {
-                stall = stall.isEmpty() && call.isPut ? stall(wanted) : stall;
-                failIfHopeless(wanted);
-            }
+        for (Wanted wanted : slow) {
+            stall = stall.isEmpty() && wanted.need.isPut ? stall(wanted) : stall;
+            failIfHopeless(wanted);
         }
         return stall;
     }
@@ -360,7 +418,7 @@ public final class WriteQuorum {
     }
 
     private Map<NodeId, String> reasons(Wanted wanted) {
-        Map<NodeId, String> reasons = new TreeMap<>(wanted.call.reasons);
+        Map<NodeId, String> reasons = new TreeMap<>(wanted.need.reasons);
         for (HoldRequest request : wanted.requests) {
             NodeId id = request.member.id;
             if (!wanted.holders.contains(id)) {
@@ -395,11 +453,14 @@ public final class WriteQuorum {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
         HoldRequest request = new HoldRequest(wanted, member, scheduler.nanoTime());
         wanted.requests.add(request);
+        if (health.condition(id) != PeerHealth.Condition.UNREACHABLE) {
+            wanted.need.batch.silent.add(id);
+        }
         enqueue(request);
     }
 
     private void enqueue(HoldRequest request) {
-        RequestQueue queue = request.wanted.call.isBulk ? request.member.bulk : request.member.single;
+        RequestQueue queue = request.wanted.need.isBulk ? request.member.bulk : request.member.single;
         if (queue.waiting.size() >= MANY) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }
@@ -409,11 +470,11 @@ public final class WriteQuorum {
     }
 
     private void wake(Member member, RequestQueue queue) {
-        if (member.single.batches + member.bulk.batches < MAX_BATCHES_PER_MEMBER
-                && queue.batches < (queue.keepsUp || queue.equals(member.single) ? MAX_BATCHES_PER_QUEUE : 1)
+        if (member.single.messages + member.bulk.messages < MAX_MESSAGES_PER_MEMBER
+                && queue.messages < (queue.keepsUp || queue.equals(member.single) ? MAX_MESSAGES_PER_QUEUE : 1)
                 && !queue.waiting.isEmpty()) {
-            queue.batches++;
-            scheduler.executeSoon(() -> sendBatch(member, queue));
+            queue.messages++;
+            scheduler.executeSoon(() -> sendMessage(member, queue));
         }
     }
 
@@ -468,9 +529,9 @@ public final class WriteQuorum {
         }
     }
 
-    // One batch of requests.
+    // One message.
 
-    private void sendBatch(Member member, RequestQueue queue) {
+    private void sendMessage(Member member, RequestQueue queue) {
         List<HoldRequest> requests = take(queue);
         boolean keepsUp = false;
         try {
@@ -496,19 +557,28 @@ public final class WriteQuorum {
             log.error(LOG, "a request to {} to hold files failed unexpectedly", member.id, e);
             requests.forEach(request -> failed(request, "an unexpected failure"));
         } finally {
+            List<Batch> answered = new ArrayList<>();
             synchronized (this) {
-                queue.batches--;
+                for (HoldRequest request : requests) {
+                    Need need = request.wanted.need;
+                    need.batch.silent.remove(member.id);
+                    if (need.missing == 0 || need.batch.silent.isEmpty()) {
+                        answered.add(need.batch);
+                    }
+                }
+                queue.messages--;
                 queue.keepsUp = keepsUp && !queue.waiting.isEmpty();
                 wake(member, member.single);
                 wake(member, member.bulk);
-                wake(member, member.bulk); // it may have room for two batches now
+                wake(member, member.bulk); // it may have room for two messages now
             }
+            answered.forEach(batch -> batch.answered.complete(null));
         }
     }
 
-    private static boolean isFull(List<HoldRequest> batch) {
-        return batch.size() >= Protocol.MAX_HELD_FILES
-                || batch.stream()
+    private static boolean isFull(List<HoldRequest> message) {
+        return message.size() >= Protocol.MAX_HELD_FILES
+                || message.stream()
                                 .mapToLong(request -> request.wanted.file.sizeBytes())
                                 .sum()
                         >= Protocol.MAX_RESPONSE_BYTES;
@@ -539,13 +609,13 @@ public final class WriteQuorum {
                 case HELD -> {
                     request.member.progressNanos = scheduler.nanoTime();
                     request.member.receivedNanos = request.member.progressNanos;
-                    if (response.round() < wanted.call.round) {
+                    if (response.round() < wanted.need.round) {
                         // This promise may have expired already.
                         again(request, BACKOFF, "its log is behind");
                     } else {
                         boolean wasOver = wanted.isOver();
                         wanted.holders.add(request.member.id);
-                        isDone = !wasOver && wanted.isOver() && --wanted.call.missing == 0;
+                        isDone = !wasOver && wanted.isOver() && --wanted.need.missing == 0;
                     }
                 }
                 case FETCHING -> {
@@ -578,7 +648,7 @@ public final class WriteQuorum {
                     replace(request);
                 }
                 case NOT_WANTED -> {
-                    wanted.call.reasons.put(request.member.id, "its filter excludes the file");
+                    wanted.need.reasons.put(request.member.id, "its filter excludes the file");
                     request.isRejected = true;
                     replace(request);
                 }
@@ -588,7 +658,7 @@ public final class WriteQuorum {
             }
         }
         if (isDone) {
-            wanted.call.done.complete(wanted.call.round);
+            wanted.need.held.complete(wanted.need.round);
         } else {
             failIfHopeless(wanted);
         }
@@ -605,7 +675,7 @@ public final class WriteQuorum {
 
     private void again(HoldRequest request, Backoff backoff, String why) {
         request.isPending = false;
-        request.wanted.call.reasons.put(request.member.id, why);
+        request.wanted.need.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
         scheduler.schedule(request.pause, () -> {
             synchronized (this) {
@@ -623,22 +693,22 @@ public final class WriteQuorum {
         }
     }
 
-    /** Fails the call if the file can no longer reach its quorum. */
+    /** Fails the need if the file can no longer reach its quorum. */
     private void failIfHopeless(Wanted wanted) {
         TooFewCopiesException failure = null;
         synchronized (this) {
-            Call call = wanted.call;
+            Need need = wanted.need;
             int possible = wanted.next.size();
             for (HoldRequest request : wanted.requests) {
                 possible += mayHold(request) ? 1 : 0;
             }
             if (!wanted.isOver() && possible < wanted.needed) {
-                int here = call.copies - wanted.needed;
-                failure = new TooFewCopiesException(wanted.file.path(), call.copies, here + possible, reasons(wanted));
+                int here = need.copies - wanted.needed;
+                failure = new TooFewCopiesException(wanted.file.path(), need.copies, here + possible, reasons(wanted));
             }
         }
         if (failure != null) {
-            wanted.call.done.completeExceptionally(
+            wanted.need.held.completeExceptionally(
                     membership.members().contains(self) ? failure : notMember(wanted.file));
         }
     }
@@ -657,7 +727,7 @@ public final class WriteQuorum {
                 isRecent(request.progressNanos) || (request.awaitsTurn() && isRecent(request.member.progressNanos));
         // Established connections may still work where a firewall drops new ones.
         boolean isBlocked = blocked.containsKey(request.member.id)
-                && !isWithin(BLOCKED_TIMEOUT, request.wanted.call.begunNanos)
+                && !isWithin(BLOCKED_TIMEOUT, request.wanted.need.begunNanos)
                 && !isWithin(BLOCKED_TIMEOUT, request.member.receivedNanos);
         return request.wanted.holders.contains(request.member.id) || (isAlive && !isBlocked && !request.isRejected);
     }

@@ -11,6 +11,7 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.TooFewCopiesException;
+import io.filereplication.fetch.WriteQuorum.Need;
 import io.filereplication.log.NodeLog;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.ManualScheduler;
@@ -84,8 +85,20 @@ class WriteQuorumTest {
         return new FileToHold(FilePath.of("d/f"), Sha256.of(new byte[32]), sizeBytes, Attributes.NONE);
     }
 
+    private static Need need(long sizeBytes, int copies, boolean isBulk) {
+        Need need = new Need(copies, isBulk);
+        need.add(file(sizeBytes), true);
+        return need;
+    }
+
+    private CompletableFuture<Long> begin(long sizeBytes, boolean isBulk) {
+        Need need = need(sizeBytes, 0, isBulk);
+        var unused = holders.hold(List.of(need));
+        return need.held();
+    }
+
     private CompletableFuture<Long> put(long sizeBytes) {
-        CompletableFuture<Long> held = holders.hold(List.of(file(sizeBytes)), 0, file -> true, false);
+        CompletableFuture<Long> held = begin(sizeBytes, false);
         time.runAll();
         return held;
     }
@@ -154,7 +167,7 @@ class WriteQuorumTest {
             return HoldAnswer.held(manifest.round(), 10);
         });
         for (int i = 0; i < 1_000; i++) {
-            var unused = holders.hold(List.of(file(100_000)), 0, file -> true, false);
+            var unused = begin(100_000, false);
         }
 
         time.advance(TIMEOUT);
@@ -406,7 +419,7 @@ class WriteQuorumTest {
         hasRound(B, manifest.round());
         List<CompletableFuture<Long>> bulk = new ArrayList<>();
         for (int i = 0; i < 3_000; i++) {
-            bulk.add(holders.hold(List.of(file(10)), 0, file -> true, true));
+            bulk.add(begin(10, true));
         }
         bulk.add(holders.hold(Collections.nCopies(3_000, file(10)), 0, true));
         CompletableFuture<Integer> requests =
@@ -433,6 +446,49 @@ class WriteQuorumTest {
 
         assertThat(asked).hasSize(4);
         assertThat(most[0]).isEqualTo(1);
+    }
+
+    @Test
+    void aBatchIsAnsweredAfterTheWholeResponseThatGivesANeedItsQuorum() {
+        hasRound(B, manifest.round());
+        hasRound(C, manifest.round());
+        waiting.add(file(20));
+        List<Need> needs = List.of(need(10, 0, false), need(20, 0, false), need(30, 3, false), need(40, 0, false));
+
+        CompletableFuture<List<Boolean>> held = holders.hold(needs)
+                .thenApply(answered ->
+                        needs.stream().map(need -> need.held().isDone()).toList());
+        time.runAll();
+
+        assertThat(held).isCompletedWithValue(List.of(true, false, false, true));
+        assertThat(asked).containsExactlyInAnyOrder(B, C);
+    }
+
+    @Test
+    void aBatchWithoutAQuorumIsAnsweredWhenEachMemberHasRespondedOrFailed() {
+        says.put(B, () -> HoldAnswer.NO_ROOM);
+        CompletableFuture<Integer> requests =
+                holders.hold(List.of(need(10, 0, false))).thenApply(answered -> asked.size());
+        time.runAll();
+        assertThat(requests).isCompletedWithValue(2);
+    }
+
+    @Test
+    void aNeedWithEarlyRequestsWaitsForItsLastFileAndHasItsFirstRound() {
+        manifest.round(4);
+        hasRound(B, 4);
+        Need need = need(10, 0, true);
+        holders.holdEarly(need);
+        time.runAll();
+        assertThat(need.held()).isNotDone();
+
+        manifest.round(5);
+        hasRound(B, 5);
+        need.add(file(20), true);
+        var unused = holders.hold(List.of(need));
+        assertThat(need.held()).isNotDone();
+        time.runAll();
+        assertThat(need.held()).isCompletedWithValue(4L);
     }
 
     @Test

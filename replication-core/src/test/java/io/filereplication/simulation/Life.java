@@ -452,8 +452,10 @@ final class Life {
     private void registerInBulk(PendingFile file, long proposalNanos, Runnable onEnd) {
         Set<NodeId> voters = voters();
         FileToHold toHold = new FileToHold(file.path(), file.sha256(), file.sizeBytes(), Attributes.NONE);
-        var unused = Objects.requireNonNull(holders)
-                .hold(List.of(toHold), world.copies(), any -> true, true)
+        WriteQuorum.Need need = new WriteQuorum.Need(world.copies(), true);
+        need.add(toHold, true);
+        var unused = Objects.requireNonNull(holders).hold(List.of(need));
+        var unusedToo = need.held()
                 .whenComplete((round, failure) -> kernel.spawn(process, "register", () -> {
                     if (failure != null) {
                         world.checks().violated(node, String.valueOf(failure.getMessage()));

@@ -99,6 +99,10 @@ final class ChangeRequest {
         List<ByteString> damaged = new ArrayList<>();
         if (request.getPutsCount() + request.getCopiedCount() + restored.size() + there.size() > 0) {
             try (FileChange change = node.files().change()) {
+                // First, because the voters hold the first files while the others are copied.
+                if (request.getCopies() > 0) {
+                    change.copies(request.getCopies());
+                }
                 Map<FilePath, Optional<FileEntry>> expected = new LinkedHashMap<>();
                 for (ExpectProto each : request.getExpectedList()) {
                     FilePath path = FilePath.ofUtf8(each.getPath().toByteArray());
@@ -120,9 +124,6 @@ final class ChangeRequest {
                 }
                 replaced.forEach(change::expect);
                 toDelete.forEach(change::delete);
-                if (request.getCopies() > 0) {
-                    change.copies(request.getCopies());
-                }
                 boolean isEmpty = damaged.size() == request.getPutsCount()
                         && request.getCopiedCount() == 0
                         && restored.isEmpty()
