@@ -206,19 +206,26 @@ class CommandLineTest {
             client.begin(RequestProto.newBuilder()
                     .setChange(ChangeProto.newBuilder()
                             .addPuts(PutProto.newBuilder().setPath(Paths.bytes("offered/seen")))
-                            .addPuts(PutProto.newBuilder().setPath(Paths.bytes("offered/changed"))))
+                            .addPuts(PutProto.newBuilder().setPath(Paths.bytes("offered/changed")))
+                            .addPuts(PutProto.newBuilder().setPath(Paths.bytes("offered/ahead"))))
                     .build());
 
-            assertThat(client.offer(Offer.of(seen), reply -> progress.add(reply.getProgress())))
+            client.offer(Offer.of(seen));
+            client.offer(outdated);
+            client.offer(Offer.of(seen));
+            assertThat(client.awaitCopied(reply -> progress.add(reply.getProgress())))
                     .isTrue();
-            assertThat(client.offer(outdated, reply -> progress.add(reply.getProgress())))
+            assertThat(client.awaitCopied(reply -> progress.add(reply.getProgress())))
                     .isFalse();
             client.upload(ByteString.copyFromUtf8("sent by the command"), true);
+            client.offer(Offer.of(changed));
+            assertThat(client.awaitCopied(reply -> {})).isTrue();
             client.finish(reply -> {});
         }
 
         assertThat(ask("get", "offered/seen", "-").out()).isEqualTo("seen by both");
         assertThat(ask("get", "offered/changed", "-").out()).isEqualTo("sent by the command");
+        assertThat(ask("get", "offered/ahead", "-").out()).isEqualTo("seen by the node");
         assertThat(progress)
                 .containsExactly(ProgressProto.newBuilder()
                         .setTask("putting")

@@ -118,11 +118,7 @@ public final class Commit {
         try (ControlClient client = command.node.connect();
                 Progress progress = command.output.progress(streams)) {
             client.begin(request);
-            for (Operation operation : operations) {
-                if (!operation.source().isEmpty()) {
-                    send(operation, client, streams, progress);
-                }
-            }
+            sendFiles(client, streams, progress);
             done = client.finish(reply -> {
                 switch (reply.getReplyCase()) {
                     case ENTRIES ->
@@ -166,19 +162,38 @@ public final class Commit {
         return request;
     }
 
-    private static void send(Operation operation, ControlClient client, Streams streams, Progress progress)
+    private void sendFiles(ControlClient client, Streams streams, Progress progress)
             throws CommandFailure, IOException {
+        List<Operation> puts =
+                operations.stream().filter(each -> !each.source().isEmpty()).toList();
+        int offered = 0;
+        for (int i = 0; i < puts.size(); i++) {
+            while (offered < puts.size() && client.mayOffer()) {
+                client.offer(offerOf(puts.get(offered++)));
+            }
+            if (!client.awaitCopied(reply -> progress.show(reply, streams))) {
+                // The file may have been replaced since its offer.
+                OfferProto unused = offerOf(puts.get(i));
+                upload(puts.get(i).source(), client, streams, progress);
+                offered = i + 1;
+            }
+        }
+    }
+
+    private static OfferProto offerOf(Operation operation) throws CommandFailure {
         String source = operation.source();
-        boolean isInput = source.equals(Operation.STANDARD_INPUT);
-        OfferProto offer = isInput ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
+        OfferProto offer =
+                source.equals(Operation.STANDARD_INPUT) ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
         if (operation.kind() == Operation.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
             // A pipe would block the command, and a link may lead out of the tree.
             throw changed(source, "it is gone, or no longer a regular file");
         }
-        if (client.offer(offer, reply -> progress.show(reply, streams))) {
-            return;
-        }
-        if (isInput) {
+        return offer;
+    }
+
+    private static void upload(String source, ControlClient client, Streams streams, Progress progress)
+            throws CommandFailure, IOException {
+        if (source.equals(Operation.STANDARD_INPUT)) {
             upload(streams.in(), null, client, progress);
             return;
         }

@@ -9,6 +9,8 @@ import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
@@ -16,7 +18,16 @@ import org.jspecify.annotations.Nullable;
 
 /** A command's connection to a node. Sends one request after another and reads the replies. Not thread-safe. */
 public final class ControlClient implements AutoCloseable {
+    /** Unanswered offers fit into the buffer of the socket. Otherwise both ends could block in a write. */
+    private static final int MAX_OFFERED_BYTES = 4_096;
+    /** The kernel also needs space for each message. */
+    private static final int MIN_OFFER_BYTES = 128;
+
     private final MessageChannel channel;
+    /** The sizes of the unanswered offers. */
+    private final Deque<Integer> offers = new ArrayDeque<>();
+    /** True if the node has copied the last file. */
+    private boolean seesFiles;
     /**
      * True if the node has received everything that it needs to change the manifest or the group. If the reply is lost
      * after that, the change may have been made.
@@ -73,13 +84,29 @@ public final class ControlClient implements AutoCloseable {
         send(request);
     }
 
-    /**
-     * Offers the next file, and waits while the node copies the file. {@code replies} receives the progress. Returns false if the
-     * node cannot read the file: then {@link #upload} must send the bytes.
-     */
-    public boolean offer(OfferProto offer, Replies replies) throws CommandFailure {
+    /** Returns true if the next file may be offered now. While the node copies the files itself, offers need not wait for the replies. */
+    public boolean mayOffer() {
+        return offers.isEmpty()
+                || (seesFiles && offers.stream().mapToInt(bytes -> bytes).sum() < MAX_OFFERED_BYTES);
+    }
+
+    /** Offers the next file. */
+    public void offer(OfferProto offer) throws CommandFailure {
         send(UploadProto.newBuilder().setOffer(offer).build());
+        offers.add(Math.max(MIN_OFFER_BYTES, offer.getSerializedSize()));
+    }
+
+    /**
+     * Waits while the node copies the file of the oldest offer. {@code replies} receives the progress. Returns false if the node cannot read the
+     * file: then {@link #upload} must send the bytes, and the later files must be offered again.
+     */
+    public boolean awaitCopied(Replies replies) throws CommandFailure {
         boolean copied = receive(ReplyCase.COPIED, replies).getCopied();
+        seesFiles = copied;
+        offers.remove();
+        if (!copied) {
+            offers.clear();
+        }
         files -= copied ? 1 : 0;
         mayChange = files == 0;
         return copied;

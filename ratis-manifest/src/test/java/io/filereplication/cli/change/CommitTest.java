@@ -92,14 +92,17 @@ class CommitTest {
         try (MessageChannel command = new MessageChannel(server.accept())) {
             command.greet();
             int files = RequestProto.parseFrom(command.receive()).getChange().getPutsCount();
+            boolean awaitsData = false;
             while (files > 0) {
                 UploadProto upload = UploadProto.parseFrom(command.receive());
                 uploads.add(upload);
                 maxOpen = Math.max(maxOpen, openSources());
-                boolean copied = seesFiles && !upload.getOffer().getPath().isEmpty();
-                if (upload.hasOffer()) {
+                String path = upload.getOffer().getPath();
+                boolean copied = seesFiles && !awaitsData && !path.isEmpty() && !path.endsWith("unseen");
+                if (!awaitsData) {
                     command.send(ReplyProto.newBuilder().setCopied(copied).build());
                 }
+                awaitsData = !copied && !upload.getLast();
                 files -= copied || upload.getLast() ? 1 : 0;
             }
             command.send(ReplyProto.newBuilder()
@@ -139,6 +142,22 @@ class CommitTest {
 
         assertThat(put(false, one.toString(), two.toString()))
                 .containsExactly(offer(Offer.of(one)), data("one"), LAST, offer(Offer.of(two)), data("two"), LAST);
+    }
+
+    @Test
+    void offersRunAheadOfTheRepliesAndAreRepeatedAfterAnUpload() throws Exception {
+        Path one = Files.writeString(directory.resolve("1"), "one");
+        Path two = Files.writeString(directory.resolve("2unseen"), "two");
+        Path three = Files.writeString(directory.resolve("3"), "three");
+
+        assertThat(put(true, one.toString(), two.toString(), three.toString()))
+                .containsExactly(
+                        offer(Offer.of(one)),
+                        offer(Offer.of(two)),
+                        offer(Offer.of(three)),
+                        data("two"),
+                        LAST,
+                        offer(Offer.of(three)));
     }
 
     /** A process may open 1,024 files by default, and a change can have 10,000. */
