@@ -8,8 +8,16 @@ import java.util.Objects;
  * @param sha256 digest of the whole file
  * @param attributes input for the filters of the other nodes
  * @param mayTrust true if the holder may promise a registered file with this content without hashing it
+ * @param isUpload true if a client still sends the file, so that the member only prefetches it. {@code sha256} is then the id of the upload, and
+ *     {@code sizeBytes} counts the bytes that can be fetched
  */
-public record FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust) {
+public record FileToHold(
+        FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust, boolean isUpload) {
+    /** A complete file. */
+    public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust) {
+        this(path, sha256, sizeBytes, attributes, mayTrust, false);
+    }
+
     /** A file that each holder must hash. */
     public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes) {
         this(path, sha256, sizeBytes, attributes, false);

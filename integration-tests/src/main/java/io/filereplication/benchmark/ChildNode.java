@@ -93,8 +93,16 @@ final class ChildNode {
 
     /** Puts one file with this number of copies. */
     Submitted submit(String path, Path source, int copies) throws IOException {
-        String[] nanos =
-                process.send("submit " + path + " " + source + " " + copies).split(" ", -1);
+        return timed("submit " + path + " " + source + " " + copies);
+    }
+
+    /** Puts one file as a client behind a link of this rate would, in parts of at most {@code partBytes}. */
+    Submitted stream(String path, Path source, long partBytes, int mbit) throws IOException {
+        return timed("stream " + path + " " + source + " " + partBytes + " " + mbit);
+    }
+
+    private Submitted timed(String command) throws IOException {
+        String[] nanos = process.send(command).split(" ", -1);
         return new Submitted(Long.parseLong(nanos[0]), Long.parseLong(nanos[1]));
     }
 

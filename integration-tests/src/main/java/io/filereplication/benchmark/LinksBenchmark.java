@@ -18,6 +18,9 @@ final class LinksBenchmark {
     private static final int USUAL_NODES = 5;
 
     private static final long WARM_UP_BYTES = 4_000_000;
+    /** The default of the AWS command line. */
+    private static final long PART_BYTES = 8 << 20;
+
     private static final int TREE_FILES = 2_000;
     private static final int COMMITS_PER_SECOND = 50;
     private static final int IDLE_SECONDS = 5;
@@ -137,6 +140,10 @@ final class LinksBenchmark {
                     report.addMeasured(name("origin_sends"), "copies", "<= 1.2", run, Spread::originCopies);
                 }
                 case JOIN -> add("new_member", "<= 1.4", this::join);
+                case STREAM -> {
+                    add("streamed_put", "<= 1.15", () -> streamedPut(settings.bytes()));
+                    add("streamed_parts", "<= 1.4", () -> streamedPut(PART_BYTES));
+                }
                 case COMMITS -> {
                     Runs<Commits> run = Runs.of(1, 1, this::commits);
                     report.addMeasured(
@@ -177,6 +184,16 @@ final class LinksBenchmark {
             double seconds = (member.publishedNanos(files) - begun) / 1e9;
             nodes.remove(member);
             return seconds / (limitSeconds(storedBytes) / size);
+        }
+
+        /** The time from the first byte of a client, whose link has the same rate, until its put returns. */
+        private double streamedPut(long partBytes) throws IOException {
+            Path source = newSource(settings.bytes());
+            ChildNode.Submitted put =
+                    origin.stream(source.getFileName().toString(), source, partBytes, settings.mbit());
+            long unused = lastPublishedNanos(nodes.others(), 1);
+            Workspace.delete(source);
+            return (put.doneNanos() - put.begunNanos()) / 1e9 / limitSeconds(settings.bytes());
         }
 
         private Commits commits() throws Exception {

@@ -24,6 +24,7 @@ record LinksSettings(Set<Row> rows, List<Integer> nodes, int mbit, long bytes) {
     enum Row {
         FILE,
         JOIN,
+        STREAM,
         COMMITS,
         TREE,
         SLOW,

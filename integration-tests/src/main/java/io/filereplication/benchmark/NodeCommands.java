@@ -10,6 +10,9 @@ import io.filereplication.manifest.Change;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.pull.PullNumber;
 import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,6 +33,7 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
+ *   stream PATH FILE PART MBIT  puts one file as a client at this rate would, in parts of PART bytes: time of begin and end
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
  *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
@@ -48,6 +52,7 @@ import org.jspecify.annotations.Nullable;
 final class NodeCommands {
     private static final int TIMEOUT_SECONDS = 300;
     private static final int PAGE = 1_000;
+    private static final int PIECE_BYTES = 64 << 10;
 
     private final FileReplicationNode node;
     private final PublishedFiles published;
@@ -66,6 +71,12 @@ final class NodeCommands {
             case "leader" -> Boolean.toString(isLeader());
             case "put" -> put(arguments);
             case "submit" -> submit(arguments.get(0), Path.of(arguments.get(1)), Integer.parseInt(arguments.get(2)));
+            case "stream" ->
+                stream(
+                        arguments.get(0),
+                        Path.of(arguments.get(1)),
+                        Long.parseLong(arguments.get(2)),
+                        Integer.parseInt(arguments.get(3)));
             case "register" -> register(arguments.get(0));
             case "delete" -> delete(arguments.get(0));
             case "move" -> move(arguments.get(0), arguments.get(1));
@@ -118,6 +129,43 @@ final class NodeCommands {
                     .commit();
         }
         return begun + " " + System.nanoTime();
+    }
+
+    /** Makes the calls of the S3 endpoint for one PUT, or for an upload whose parts are sent one after another. */
+    private String stream(String path, Path source, long partBytes, int mbit) throws Exception {
+        long begun = System.nanoTime();
+        long size = Files.size(source);
+        List<FileEntry> parts = new ArrayList<>();
+        try (InputStream in = Files.newInputStream(source)) {
+            for (long at = 0; at < size; at += partBytes) {
+                String name = partBytes < size ? FilePath.HIDDEN_PREFIX + path + "-" + at : path;
+                parts.add(streamPart(FilePath.of(name), in, Math.min(partBytes, size - at), mbit));
+            }
+        }
+        if (parts.size() > 1) {
+            try (FileChange change = node.files().change()) {
+                change.concatenate(FilePath.of(path), parts, Attributes.NONE);
+                parts.forEach(part -> change.delete(part.path()));
+                List<FileEntry> unused = change.commit();
+            }
+        }
+        return begun + " " + System.nanoTime();
+    }
+
+    private FileEntry streamPart(FilePath path, InputStream in, long bytes, int mbit) throws Exception {
+        long begun = System.nanoTime();
+        try (FileChange change = node.files().change();
+                FileChange.NewFile file = change.create(path, bytes)) {
+            for (long sent = 0; sent < bytes; ) {
+                byte[] piece = in.readNBytes((int) Math.min(PIECE_BYTES, bytes - sent));
+                sent += piece.length;
+                TimeUnit.NANOSECONDS.sleep(
+                        begun + (long) (ShapedNetwork.secondsFor(sent, mbit) * 1e9) - System.nanoTime());
+                file.write(ByteBuffer.wrap(piece));
+            }
+            var unused = file.finish(Attributes.NONE);
+            return change.commit().get(0);
+        }
     }
 
     private String register(String prefix) throws Exception {

@@ -98,21 +98,30 @@ final class LocalFileChange implements FileChange {
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
         try (FileChannel channel = FileChannel.open(source, StandardOpenOption.READ)) {
-            return add(write(path, PutSource.of(source, channel)), attributes);
+            return add(write(path, PutSource.of(source, channel), null), attributes);
         }
     }
 
     @Override
     public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException {
-        return add(write(path, PutSource.of(path, source)), attributes);
+        PutSource bytes = PutSource.of(path, source);
+        return add(write(path, bytes, bytes.sizeHint() == 0 ? attributes : null), attributes);
     }
 
-    /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
-    private PendingFile write(FilePath path, PutSource source) throws IOException, StorageException {
+    /**
+     * Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it.
+     *
+     * @param ofStream the attributes if the source is a stream, which the voters prefetch; null for a file, which is copied faster than it is sent
+     */
+    private PendingFile write(FilePath path, PutSource source, @Nullable Attributes ofStream)
+            throws IOException, StorageException {
         draft.requireNew(path);
         beforeNextFile();
         try (PutFile file = beginPut(path, source.sizeHint())) {
+            if (ofStream != null) {
+                node.forwarder().forward(file, path, ofStream, () -> isReleased);
+            }
             ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()));
             long copied = 0;
             for (int read = source.channel().read(buffer);
@@ -134,6 +143,9 @@ final class LocalFileChange implements FileChange {
     public NewFile create(FilePath path, long sizeHint) throws StorageException {
         draft.requireNew(path);
         PutFile file = beginPut(path, Math.max(0, sizeHint));
+        if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
+            node.forwarder().forward(file, path, Attributes.NONE, () -> isReleased);
+        }
         return new NewFile() {
             @Override
             public void write(ByteBuffer bytes) throws StorageException {
@@ -231,7 +243,7 @@ final class LocalFileChange implements FileChange {
 
     @Override
     public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-        PendingFile file = write(entry.path(), new PutSource(copy, entry.sizeBytes(), copied -> {}));
+        PendingFile file = write(entry.path(), new PutSource(copy, entry.sizeBytes(), copied -> {}), null);
         if (!file.sha256().equals(entry.sha256())) {
             open.remove(file);
             file.close();

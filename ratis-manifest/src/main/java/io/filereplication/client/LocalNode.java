@@ -1,6 +1,7 @@
 package io.filereplication.client;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
@@ -20,6 +21,7 @@ import java.util.concurrent.Executor;
  * @param puller publishes registered files
  * @param writer writes changes into the log
  * @param writeQuorum replicates new files to a quorum before the commit
+ * @param forwarder lets the voters prefetch a put while its client sends it
  * @param health records the successes and failures of puts
  * @param copies default number of voters that hold a file before it is registered; 0: a majority
  * @param scheduler its workers copy and hash files, and do nothing else
@@ -33,6 +35,7 @@ public record LocalNode(
         Puller puller,
         Writer writer,
         WriteQuorum writeQuorum,
+        Forwarder forwarder,
         WriteHealth health,
         int copies,
         Scheduler scheduler,

@@ -2,7 +2,9 @@ package io.filereplication.client;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
@@ -10,6 +12,7 @@ import io.filereplication.time.Ticker;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -75,6 +78,11 @@ public final class WriteHealth {
                 } catch (StorageException e) {
                     throw diskFailed(e);
                 }
+            }
+
+            @Override
+            public void offer(BiConsumer<Sha256, Arrival> onChunk) {
+                file.offer(onChunk);
             }
 
             @Override

@@ -232,6 +232,11 @@ public final class Reachability {
                 .toList();
     }
 
+    /** The voters that have sent no report: those of an older build, and those that have never replied. */
+    public Set<NodeId> withoutReport() {
+        return select(peer -> peer.report == null);
+    }
+
     /** The running voters with which this node cannot exchange files, each with the reason. */
     public Map<NodeId, String> withoutFiles() {
         Map<NodeId, String> reasons = new TreeMap<>();

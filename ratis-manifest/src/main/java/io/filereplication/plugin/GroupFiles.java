@@ -14,6 +14,7 @@ import io.filereplication.disk.ReadAccess;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.Routes;
@@ -35,6 +36,7 @@ import io.filereplication.wire.Credentials;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -45,8 +47,11 @@ final class GroupFiles {
     private static final Logger LOG = LoggerFactory.getLogger(GroupFiles.class);
     /** Parallel requests to hold files. Up to three of them wait for the same member. */
     private static final int HOLD_WORKERS = 24;
+    /** Each one tells one member about the uploads. */
+    private static final int FORWARD_WORKERS = 8;
 
     private final GroupRaft raft;
+    private final PeerHealth health;
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
     private final WriteQuorum quorum;
@@ -95,7 +100,7 @@ final class GroupFiles {
         NodeId self = context.self();
         RaftMembership members = raft.members();
         Credentials credentials = new Credentials(node.secrets(), node.clusterName(), context.id(), self);
-        PeerHealth health = new PeerHealth(context.scheduler());
+        health = new PeerHealth(context.scheduler());
         FetchConfig fetching = FetchConfig.defaults();
         fetcher = context.own(new AuthenticatedFetcher(
                 credentials,
@@ -147,6 +152,8 @@ final class GroupFiles {
         }
         writeHealth = new WriteHealth(raft.writer(), context.scheduler());
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
+        Forwarder forwarder = new Forwarder(
+                self, members, this::hold, health, context.newScheduler("forward", FORWARD_WORKERS), routes != null);
         LocalNode local = new LocalNode(
                 self,
                 manifest,
@@ -154,6 +161,7 @@ final class GroupFiles {
                 puller,
                 raft.writer(),
                 quorum,
+                forwarder,
                 writeHealth,
                 settings.copies(),
                 clientScheduler,
@@ -186,6 +194,11 @@ final class GroupFiles {
     /** Call this once a second. See {@link WriteQuorum#check}. */
     void checkWrites(Map<NodeId, String> withoutFiles) {
         quorum.check(withoutFiles).ifPresent(writeHealth::putFailed);
+    }
+
+    /** See {@link PeerHealth#olderBuilds}. */
+    void olderBuilds(Set<NodeId> voters) {
+        health.olderBuilds(voters);
     }
 
     WriteHealth writeHealth() {

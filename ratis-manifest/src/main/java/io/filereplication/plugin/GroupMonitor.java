@@ -99,6 +99,7 @@ final class GroupMonitor {
         try {
             leadership.poll();
             files.checkWrites(leadership.reachability().withoutFiles());
+            files.olderBuilds(leadership.reachability().withoutReport());
         } finally {
             probing.executeAfter(RAFT_INTERVAL, this::pollLinks);
         }

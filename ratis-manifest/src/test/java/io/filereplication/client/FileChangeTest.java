@@ -11,6 +11,7 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
@@ -24,6 +25,7 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
@@ -102,6 +104,40 @@ final class FileChangeTest {
         Throwable failure = catchThrowable(call::join).getCause();
         assertThat(failure).isInstanceOf(ChangeRefusedException.class);
         return (ChangeRefusedException) failure;
+    }
+
+    @Test
+    void largeStreamsAreOfferedToTheVotersUntilTheirChangeEndsAndFilesAreNot(@TempDir Path directory) throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.fetching(0));
+        byte[] bytes = new byte[SOURCE_BYTES];
+        try (FileChange change = node.files.change();
+                FileChange.NewFile growing = change.create(B, bytes.length)) {
+            change.put(A, Channels.newChannel(new ByteArrayInputStream(bytes)), Attributes.NONE);
+            growing.write(ByteBuffer.wrap(bytes, 0, bytes.length - 1));
+            change.put(C, Files.write(directory.resolve("source"), bytes), Attributes.NONE);
+            node.time.runReady();
+
+            assertThat(node.toHold).allMatch(FileToHold::isUpload);
+            assertThat(node.toHold).extracting(FileToHold::path).containsExactly(A, B);
+            assertThat(node.toHold).extracting(FileToHold::sizeBytes).containsExactly(0L, 2L << 20);
+        }
+        node.toHold.clear();
+        node.time.advance(CALL);
+        assertThat(node.toHold).isEmpty();
+    }
+
+    @Test
+    void aVoterThatRejectsAnOfferGetsNoFurtherOne() throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        try (FileChange change = node.files.change();
+                FileChange.NewFile growing = change.create(A, 0)) {
+            for (int chunk = 0; chunk < 3; chunk++) {
+                growing.write(ByteBuffer.allocate(1 << 20));
+                node.time.advance(CALL);
+            }
+        }
+        assertThat(node.toHold).hasSize(1);
     }
 
     @Test

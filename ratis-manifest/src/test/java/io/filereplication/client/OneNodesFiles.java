@@ -16,6 +16,7 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
@@ -130,7 +131,9 @@ final class OneNodesFiles {
                 true,
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         health = new WriteHealth(writer, time);
-        node = new LocalNode(SELF, log.manifest, local, puller, writer, holders, health, 0, time, Runnable::run, CLOCK);
+        Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, true);
+        node = new LocalNode(
+                SELF, log.manifest, local, puller, writer, holders, forwarder, health, 0, time, Runnable::run, CLOCK);
         barrier = writer::awaitCurrent;
         files = new LocalFileReplication(node, () -> barrier.get(), trash(new byte[32], Map.of()), time);
         writer.start();

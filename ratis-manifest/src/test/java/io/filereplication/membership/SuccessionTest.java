@@ -216,6 +216,14 @@ final class SuccessionTest {
     }
 
     @Test
+    void aVoterWithoutAReportCountsAsAnOlderBuild() {
+        older.add(3);
+        start(3);
+        pass(2);
+        assertThat(nodes.get(1).reachability.withoutReport()).containsExactly(id(3));
+    }
+
+    @Test
     void aVoterThatMayNotLeadOrHasAnOlderBuildIsNotChosen() {
         older.add(3);
         unfit.add(2);

@@ -21,6 +21,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. The receiving worker writes, and serving threads read.
  */
 public final class Arrival {
+    /** The size of an upload, which is a file that a client still sends. An id stands for its digest. */
+    public static final long UNKNOWN_SIZE = Long.MAX_VALUE;
+
     private final Disk disk;
     private final String place;
     private final long sizeBytes;
@@ -36,7 +39,8 @@ public final class Arrival {
     private volatile boolean isClosed;
     private volatile boolean isDoubted;
 
-    Arrival(Disk disk, String place, long sizeBytes, Predicate<NodeId> isFor) {
+    /** Offers the file {@code place}, without verified bytes so far. */
+    public Arrival(Disk disk, String place, long sizeBytes, Predicate<NodeId> isFor) {
         this.disk = disk;
         this.place = place;
         this.sizeBytes = sizeBytes;
@@ -59,14 +63,19 @@ public final class Arrival {
         verifiedBytes = position;
     }
 
+    public long verifiedBytes() {
+        return verifiedBytes;
+    }
+
     /** Withdraws all bytes. Call this before the file is truncated. */
-    synchronized void withdraw() {
+    public synchronized void withdraw() {
         truncations++;
         verifiedBytes = 0;
         digests.clear();
     }
 
-    void close() {
+    /** Records that no more bytes will come. */
+    public void close() {
         isClosed = true;
     }
 

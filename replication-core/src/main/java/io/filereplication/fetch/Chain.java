@@ -150,6 +150,11 @@ public final class Chain {
                 .toList();
     }
 
+    /** The {@link #relays} whose builds prefetch uploads. */
+    public List<NodeId> relaysOfUpload(FileEntry upload) {
+        return relays(upload).stream().filter(health::knowsUploads).toList();
+    }
+
     /** How long after {@code begunNanos}, the start of a transfer, {@code relay} may still lack the file. */
     public synchronized Duration grace(NodeId relay, long begunNanos) {
         Link link = links.of(relay);

@@ -20,16 +20,18 @@ import org.jspecify.annotations.Nullable;
  *     {@link FetchException.Kind#CANCELLED}
  * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
  *     outcome, except for a checksum mismatch, which is the fault of {@link Stripes#sender}
+ * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload
  */
 public record FetchItem(
         FileEntry entry,
         PartialFile destination,
         PrefixHasher hasher,
         BooleanSupplier cancelled,
-        @Nullable Stripes stripes) {
+        @Nullable Stripes stripes,
+        long end) {
     /** Creates an item that comes from one peer. */
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
-        this(entry, destination, hasher, cancelled, null);
+        this(entry, destination, hasher, cancelled, null, entry.sizeBytes());
     }
 
     public FetchItem {
@@ -43,7 +45,12 @@ public record FetchItem(
 
     /** Returns a copy with these stripes. */
     public FetchItem with(@Nullable Stripes others) {
-        return new FetchItem(entry, destination, hasher, cancelled, others);
+        return new FetchItem(entry, destination, hasher, cancelled, others, end);
+    }
+
+    /** Returns a copy that ends at the chunk boundary {@code offset}. */
+    public FetchItem upTo(long offset) {
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, offset);
     }
 
     /** The peer that sent the latest chunk in a fetch from {@code peer}. */

@@ -1,6 +1,7 @@
 package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
+import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Stripes.Absence;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClientSession;
@@ -323,7 +324,9 @@ final class FetchRun {
                         .noneMatch(other -> other.peer.equals(peer) && other.exchange != null && !other.hasArrived())) {
             stripes.begins(peer, waiting.nanoTime());
         }
-        Lane lane = stripes == null ? Lane.of(request.owedBytes) : Lane.BULK;
+        // An upload often comes in single chunks, which must not delay small puts.
+        boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
+        Lane lane = stripes == null && !isUpload ? Lane.of(request.owedBytes) : Lane.BULK;
         request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane);
         request.restartTimeouts();
     }

@@ -45,6 +45,11 @@ final class FileReception {
         return item.hasher().position();
     }
 
+    /** See {@link FetchItem#end}. */
+    long end() {
+        return item.end();
+    }
+
     boolean isOver() {
         return outcome != null;
     }
@@ -131,7 +136,7 @@ final class FileReception {
             outcome = new FetchOutcome.NotStored(e, received());
             return;
         }
-        if (last) {
+        if (position() == end()) {
             outcome = new FetchOutcome.Received(received());
         }
     }

@@ -6,6 +6,7 @@ import io.filereplication.time.Ticker;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -27,6 +28,7 @@ public final class PeerHealth {
     private final Map<NodeId, Seen> peers = new HashMap<>();
     private final Map<Copy, Long> badCopies = new LinkedHashMap<>();
     private final Map<NodeId, Long> lackingUntil = new HashMap<>();
+    private volatile Set<NodeId> olderBuilds = Set.of();
 
     /** Starts with all peers healthy. */
     public PeerHealth(Ticker ticker) {
@@ -90,6 +92,16 @@ public final class PeerHealth {
     public synchronized boolean lacksFiles(NodeId peer) {
         Long until = lackingUntil.get(peer);
         return until != null && ticker.nanoTime() - until < 0;
+    }
+
+    /** Sets the members that run a build up to 0.3.0, or may do so. */
+    public void olderBuilds(Set<NodeId> members) {
+        olderBuilds = Set.copyOf(members);
+    }
+
+    /** Returns false for the {@link #olderBuilds}. */
+    boolean knowsUploads(NodeId peer) {
+        return !olderBuilds.contains(peer);
     }
 
     /** Returns the current condition of {@code peer}. */

@@ -46,7 +46,7 @@ final class RangePlan {
                 continue;
             }
             planned = planned < 0 ? file.position() : planned;
-            long missing = file.entry().sizeBytes() - planned;
+            long missing = file.end() - planned;
             long length = missing <= budget ? missing : budget - budget % Protocol.CHUNK_BYTES;
             if (length == 0) {
                 break;

@@ -29,6 +29,25 @@ public final class ResumableFile {
         this.partial = partial;
     }
 
+    /**
+     * Continues the running hash in {@code renamed}, which has the bytes of this file. If they cannot be the beginning of its entry, the result
+     * has hashed nothing, and needs {@link #resume}.
+     */
+    public ResumableFile continuedIn(PartialFile renamed) {
+        ResumableFile next = new ResumableFile(renamed);
+        FileEntry entry = renamed.entry();
+        if (position() == renamed.length()
+                && (position() < entry.sizeBytes() || entry.hasContent(hasher.digestSoFar(), position()))) {
+            next.hasher = hasher;
+        }
+        return next;
+    }
+
+    /** The number of hashed bytes. */
+    public long position() {
+        return hasher.position();
+    }
+
     public PartialFile partial() {
         return partial;
     }

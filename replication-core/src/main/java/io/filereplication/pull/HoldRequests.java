@@ -8,6 +8,7 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.time.Backoff;
@@ -65,7 +66,7 @@ final class HoldRequests {
     /** One file of one request. The thread of the request and its calls of the owner use it in turns. */
     private static final class Item {
         final FileEntry entry;
-        final boolean mayTrust;
+        final FileToHold file;
         /** The hold that waits or runs for this file. */
         @Nullable
         Hold hold;
@@ -80,13 +81,13 @@ final class HoldRequests {
             entry = new FileEntry(
                     file.path(),
                     file.sha256(),
-                    file.sizeBytes(),
+                    file.isUpload() ? Arrival.UNKNOWN_SIZE : file.sizeBytes(),
                     requester,
                     Instant.EPOCH,
                     file.attributes(),
                     UNREGISTERED,
                     UNREGISTERED);
-            mayTrust = file.mayTrust();
+            this.file = file;
         }
 
         boolean isOpen() {
@@ -109,6 +110,9 @@ final class HoldRequests {
         List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
         for (Item item : items) {
             item.response = willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
+            if (item.file.isUpload() && item.isOpen()) {
+                item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
+            }
         }
         // The current round is unknown until this process's writer session is open.
         List<Item> verified =
@@ -117,7 +121,7 @@ final class HoldRequests {
             return Collections.nCopies(files.size(), HoldAnswer.BUSY);
         }
         owner.workHere(() -> {
-            promise(items.stream().filter(item -> item.mayTrust).toList(), true);
+            promise(items.stream().filter(item -> item.file.mayTrust()).toList(), true);
             promise(verified, false);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
             Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));

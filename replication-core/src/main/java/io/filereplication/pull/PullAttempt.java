@@ -117,14 +117,14 @@ final class PullAttempt {
         }
     }
 
-    /** Opens the partial file, and hashes the complete chunks that earlier attempts have left. Ends the attempt if no byte is missing. */
-    void openPartial() throws InterruptedException {
+    /** Opens the partial file, with the chunks that a prefetch or earlier attempts have left. Ends the attempt if no byte is missing. */
+    void openPartial(Prefetches prefetches) throws InterruptedException {
         if (hasEnded()) {
             return;
         }
         try {
-            PartialFile partial = parts.files().receive(entry);
-            file = new ResumableFile(partial);
+            file = prefetches.receive(entry);
+            PartialFile partial = file.partial();
             PrefixDigests known = partial.digests();
             if (known == null) {
                 if (item.occasion().isCatchingUp() && item.occasion() != Occasion.VIEW) {
@@ -145,11 +145,14 @@ final class PullAttempt {
         if (routes != null && relaying != null) {
             arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
+        if (arrival != null && file().position() > 0) {
+            file().announceTo(arrival); // the next member has prefetched as far, and continues at once
+        }
     }
 
     private void resume() throws StorageException, InterruptedException {
         long begun = parts.nanoTime();
-        OptionalLong hashed = file().resume(this::isStopped);
+        OptionalLong hashed = file().position() > 0 ? OptionalLong.of(0) : file().resume(this::isStopped);
         if (hashed.isEmpty()) {
             end(Verdict.BUSY, "cancelled while its partial file was hashed");
             return;

@@ -39,6 +39,7 @@ final class PullWorker {
     private static final long AS_FAST_AS_THE_DISK = 0;
 
     private final PullParts parts;
+    private final Prefetches prefetches;
     private final LocalFiles files;
     private final @Nullable Routes routes;
     private final Supplier<Set<NodeId>> members;
@@ -52,8 +53,9 @@ final class PullWorker {
     /** The complete files of the batches that wait for their turn. */
     private final Queue<PullAttempt> toKeep = new ConcurrentLinkedQueue<>();
 
-    PullWorker(PullParts parts, Supplier<Set<NodeId>> members, Consumer<List<Result>> report) {
+    PullWorker(PullParts parts, Prefetches prefetches, Supplier<Set<NodeId>> members, Consumer<List<Result>> report) {
         this.parts = parts;
+        this.prefetches = prefetches;
         this.files = parts.files();
         this.routes = parts.peers().routes();
         this.members = members;
@@ -198,7 +200,7 @@ final class PullWorker {
         try {
             inTurn(takesTurns && open.size() >= MIN_FILES_IN_TURN, () -> {
                 for (PullAttempt attempt : open) {
-                    attempt.openPartial();
+                    attempt.openPartial(prefetches);
                 }
             });
             concludeEnded(open, takesTurns);

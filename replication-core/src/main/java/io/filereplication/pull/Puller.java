@@ -138,6 +138,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (life.getAndSet(Life.CLOSED) != Life.CLOSED) {
             announcements.close();
             owner.close(readiness::close);
+            pulls.prefetches.close();
             parts.waiters().close();
         }
     }

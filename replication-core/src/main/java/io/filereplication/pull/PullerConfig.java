@@ -73,6 +73,6 @@ public record PullerConfig(
 
     /** The number of workers that the scheduler should have. */
     public int threads() {
-        return 2 * workers + 1 + PullQueue.SMALL_HOLD_WORKERS + BACKGROUND_THREADS;
+        return 2 * workers + 1 + PullQueue.SMALL_HOLD_WORKERS + Prefetches.MAX_UPLOADS + BACKGROUND_THREADS;
     }
 }

@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to keep a file before its put is
  * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
- * the hold still on its way takes over that pull.
+ * the hold still on its way takes over that pull. Either continues the bytes that {@link Prefetches} got while the client sent them.
  *
  * <p>A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
  * <em>deferred</em>, and a scan finds it again.
@@ -75,6 +75,7 @@ final class Pulls {
     private final Removals removals;
     private final ScanSchedule scans;
     private final MemberWatch members;
+    final Prefetches prefetches;
     private final PullWorker worker;
     private final PublishWorker publisher;
 
@@ -114,8 +115,9 @@ final class Pulls {
         this.removals = removals;
         this.scans = scans;
         this.members = new MemberWatch(parts, this::retryAll, () -> !awaitingRetry.isEmpty());
-        this.worker =
-                new PullWorker(parts, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
+        this.prefetches = new Prefetches(parts, this::isStopped, this::pullsFromOrigin);
+        this.worker = new PullWorker(
+                parts, prefetches, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
         this.publisher = new PublishWorker(parts);
         this.queue = new PullQueue(config.workers());
         this.publishing = owner.newSlot();
@@ -324,6 +326,7 @@ final class Pulls {
             publishing.start(this::publish);
         }
         members.startWork();
+        prefetches.startWork();
     }
 
     /** A paused node still hashes, because it must not serve a doubtful file. No fetch starts while too many kept files wait. */
@@ -840,6 +843,12 @@ final class Pulls {
 
     boolean isPaused() {
         return isPaused;
+    }
+
+    /** Returns true if a pull has the path and the origin of {@code entry}. */
+    private boolean pullsFromOrigin(FileEntry entry) {
+        return pullsOf(entry.path()).stream()
+                .anyMatch(pull -> pull.entry.originNodeId().equals(entry.originNodeId()));
     }
 
     /** The pull of this version; null if there is none. */

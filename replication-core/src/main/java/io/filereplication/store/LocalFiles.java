@@ -112,6 +112,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     PartialFile receive(FileEntry entry) throws StorageException;
 
+    /** Opens a partial file for an upload, whose size is unknown. The file reserves space as it grows, and takes none from the trash. */
+    PartialFile prefetch(FileEntry upload) throws StorageException;
+
+    /**
+     * Like {@link #receive(FileEntry)}, but the partial file begins with the bytes of {@code prefetched}, a result of {@link #prefetch}. The caller
+     * discards that file afterwards.
+     */
+    PartialFile receive(FileEntry entry, PartialFile prefetched) throws StorageException;
+
     /**
      * Makes verified files durable, several in parallel, and keeps them until they are published. Closes all partial files.
      *

@@ -1,12 +1,23 @@
 package io.filereplication.store;
 
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import java.nio.ByteBuffer;
+import java.util.function.BiConsumer;
 
 /** The bytes of a running put. Used by one thread at a time. */
 public interface PutFile extends AutoCloseable {
     /** Appends all remaining bytes. */
     void write(ByteBuffer bytes) throws StorageException;
+
+    /**
+     * Lets members fetch the complete chunks as an upload, until the put ends. Call this before the first write. Nothing is offered while the
+     * bytes are the beginning of the published file, because the members probably have that content.
+     *
+     * @param onChunk gets the id and the bytes of the upload after each chunk, on the writing thread. An abandoned put withdraws its bytes
+     */
+    void offer(BiConsumer<Sha256, Arrival> onChunk);
 
     /** Returns the complete file, which is not durable yet. Call this once. */
     PendingFile finish();

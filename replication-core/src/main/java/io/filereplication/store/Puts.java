@@ -8,6 +8,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
@@ -21,6 +22,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Placed;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -30,6 +32,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -56,6 +59,8 @@ final class Puts {
     private final AtomicLong nextPut = new AtomicLong();
     /** Complete files that are not durable yet, by the name that they will have in {@code kept/}. */
     private final Map<String, Written> undurable = new ConcurrentHashMap<>();
+    /** The offered bytes of running puts, by the id of the upload. */
+    private final Map<Sha256, Arrival> uploads = new ConcurrentHashMap<>();
 
     /** @param maxPuts maximum number of concurrent puts */
     Puts(StoreParts parts, Contents contents, Reuse reuse, int maxPuts) {
@@ -104,12 +109,22 @@ final class Puts {
         return put == null || in == null ? null : new OpenBytes(path, put.content, in);
     }
 
+    /** The bytes of the running put with this upload id, or null. */
+    @Nullable
+    Arrival upload(Sha256 id) {
+        return uploads.get(id);
+    }
+
     private final class Putting implements PutFile {
         private final FilePath path;
         private final String name = PUT + nextPut.incrementAndGet();
         private final PrefixHasher hasher = new PrefixHasher();
         private final SpaceReservations.Reservation reserved;
         private final Disk.Writer out;
+        private @Nullable BiConsumer<Sha256, Arrival> onChunk;
+        /** Null until the first chunk is offered. */
+        private @Nullable Sha256 uploadId;
+
         private boolean ended;
 
         Putting(FilePath path, long sizeHint) throws StorageException {
@@ -136,7 +151,58 @@ final class Puts {
             parts.use(reserved, bytes.remaining());
             ByteBuffer toHash = bytes.duplicate();
             out.write(bytes, out.length());
-            hasher.update(toHash);
+            while (toHash.hasRemaining()) {
+                int toBoundary = PrefixDigests.CHUNK_BYTES - (int) (hasher.position() % PrefixDigests.CHUNK_BYTES);
+                int count = Math.min(toBoundary, toHash.remaining());
+                hasher.update(toHash.slice(toHash.position(), count));
+                toHash.position(toHash.position() + count);
+                if (count == toBoundary && onChunk != null && (uploadId != null || !beginsLikePublished())) {
+                    offerChunk(onChunk);
+                }
+            }
+        }
+
+        @Override
+        public void offer(BiConsumer<Sha256, Arrival> listener) {
+            onChunk = listener;
+        }
+
+        private boolean beginsLikePublished() {
+            PublishedFile file = parts.journal().get(path);
+            if (file == null || file.entry().sizeBytes() < hasher.position()) {
+                return false;
+            }
+            try {
+                PrefixDigests known =
+                        digests.find(file.entry().sha256(), file.entry().sizeBytes());
+                return known != null && known.upTo(hasher.position()).equals(hasher.digestSoFar());
+            } catch (StorageException e) {
+                LOG.debug("Cannot compare the put of {} with the published file", path, e);
+                return false;
+            }
+        }
+
+        private void offerChunk(BiConsumer<Sha256, Arrival> listener) {
+            if (uploadId == null) {
+                String unique = parts.host().self() + " " + parts.now() + " " + name;
+                uploadId = Sha256.of(Sha256.newDigest().digest(unique.getBytes(StandardCharsets.UTF_8)));
+            }
+            Arrival upload = uploads.computeIfAbsent(
+                    uploadId, id -> new Arrival(disk, Names.inPartial(name), Arrival.UNKNOWN_SIZE, peer -> true));
+            upload.verified(hasher);
+            listener.accept(uploadId, upload);
+        }
+
+        private void end(boolean isAbandoned) {
+            ended = true;
+            reserved.close();
+            Arrival upload = uploadId == null ? null : uploads.remove(uploadId);
+            if (upload != null) {
+                upload.close();
+                if (isAbandoned) {
+                    upload.withdraw();
+                }
+            }
         }
 
         @Override
@@ -144,8 +210,7 @@ final class Puts {
             if (ended || out.length() != hasher.position()) {
                 throw new IllegalStateException("The put of " + path + " has ended or failed");
             }
-            ended = true;
-            reserved.close();
+            end(false);
             Written written = new Written(path, name, hasher.digests(), out);
             undurable.put(Names.of(path, written.sha256()), written);
             return written;
@@ -154,8 +219,7 @@ final class Puts {
         @Override
         public void close() {
             if (!ended) {
-                ended = true;
-                reserved.close();
+                end(true);
                 drop(name, out);
             }
         }

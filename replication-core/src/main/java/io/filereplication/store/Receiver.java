@@ -58,11 +58,8 @@ final class Receiver {
     }
 
     /** See {@link LocalFiles#receive}. */
-    PartialFile receive(FileEntry entry) throws StorageException {
-        String name = Names.of(entry);
-        if (!collector.begin(name)) {
-            throw new StorageException(StorageException.Kind.BUSY, entry.version() + " is being received already");
-        }
+    PartialFile receive(FileEntry entry, PartialFiles.@Nullable Open prefetched) throws StorageException {
+        String name = begin(entry);
         PartialFile file = null;
         try {
             file = keptCopy(entry, name);
@@ -70,13 +67,13 @@ final class Receiver {
                 file = keptCopy(entry, name);
             }
             if (file == null) {
-                // Reserve first, so that a rejected file leaves no trace.
-                PartialFiles.Open open = partials.open(entry, name, parts.reserve(bytesToReserve(entry, name)), () -> {
-                    receiving.remove(name);
-                    collector.written(name);
-                });
-                receiving.put(name, open);
-                file = open;
+                if (prefetched != null) {
+                    // The sync reports any failed write, so the caller need not hash the bytes again.
+                    prefetched.sync();
+                    disk.rename(Names.inPartial(Names.of(prefetched.entry())), Names.inPartial(name));
+                    prefetched.close();
+                }
+                file = open(entry, name, bytesToReserve(entry, name));
             }
             return file;
         } finally {
@@ -84,6 +81,40 @@ final class Receiver {
                 collector.written(name);
             }
         }
+    }
+
+    /** See {@link LocalFiles#prefetch}. */
+    PartialFile prefetch(FileEntry upload) throws StorageException {
+        String name = begin(upload);
+        PartialFile file = null;
+        try {
+            disk.delete(Names.inPartial(name)); // an earlier process may have left it
+            file = open(upload, name, 0);
+            return file;
+        } finally {
+            if (file == null) {
+                collector.written(name);
+            }
+        }
+    }
+
+    /** Protects the entry's partial file from other threads, and returns its name. */
+    private String begin(FileEntry entry) throws StorageException {
+        String name = Names.of(entry);
+        if (!collector.begin(name)) {
+            throw new StorageException(StorageException.Kind.BUSY, entry.version() + " is being received already");
+        }
+        return name;
+    }
+
+    /** Reserves first, so that a rejected file leaves no trace. */
+    private PartialFile open(FileEntry entry, String name, long missingBytes) throws StorageException {
+        PartialFiles.Open open = partials.open(entry, name, parts.reserve(missingBytes), () -> {
+            receiving.remove(name);
+            collector.written(name);
+        });
+        receiving.put(name, open);
+        return open;
     }
 
     /** See {@link FileSource#arrival}. */

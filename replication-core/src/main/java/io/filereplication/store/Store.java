@@ -16,6 +16,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.PartialFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.KeptFiles.Kept;
@@ -256,7 +257,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
-        return receiver.arrival(path, sha256, sizeBytes);
+        Arrival upload = sizeBytes == Arrival.UNKNOWN_SIZE ? puts.upload(sha256) : null;
+        return upload != null ? upload : receiver.arrival(path, sha256, sizeBytes);
     }
 
     @Override
@@ -541,7 +543,17 @@ public final class Store implements LocalFiles {
 
     @Override
     public PartialFile receive(FileEntry entry) throws StorageException {
-        return receiver.receive(entry);
+        return receiver.receive(entry, null);
+    }
+
+    @Override
+    public PartialFile prefetch(FileEntry upload) throws StorageException {
+        return receiver.prefetch(upload);
+    }
+
+    @Override
+    public PartialFile receive(FileEntry entry, PartialFile prefetched) throws StorageException {
+        return receiver.receive(entry, (PartialFiles.Open) prefetched);
     }
 
     @Override

@@ -18,7 +18,8 @@ import java.util.TreeMap;
  *
  * <pre>
  * The request has the header of a range request, with kind 10. Then for each file:
- *   0        length of the path      2 bytes, p, 1 to 3,072; plus 0x8000 if the holder may trust a registered file
+ *   0        length of the path      2 bytes, p, 1 to 3,072; plus 0x8000 if the holder may trust a registered file,
+ *                                    plus 0x4000 for an upload
  *   2        path                    p bytes, UTF-8
  *   2 + p    digest                 32 bytes, SHA-256 of the whole file
  *  34 + p    size                    8 bytes
@@ -40,6 +41,8 @@ final class HoldCodec {
      * move or a copy), so that the request of a put is the same for every build.
      */
     private static final int MAY_TRUST = 0x8000;
+    /** Builds up to 0.3.0 reject this bit in the same way. */
+    private static final int UPLOAD = 0x4000;
 
     private static final State[] STATES = State.values();
     private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1;
@@ -71,7 +74,8 @@ final class HoldCodec {
 
     private static void write(FileToHold file, ByteBuffer out) {
         byte[] path = file.path().toUtf8();
-        out.putShort((short) (path.length | (file.mayTrust() ? MAY_TRUST : 0))).put(path);
+        int flags = (file.mayTrust() ? MAY_TRUST : 0) | (file.isUpload() ? UPLOAD : 0);
+        out.putShort((short) (path.length | flags)).put(path);
         file.sha256().write(out);
         out.putLong(file.sizeBytes());
         out.put((byte) file.attributes().asMap().size());
@@ -100,8 +104,8 @@ final class HoldCodec {
 
     private static FileToHold read(FieldReader fields) throws WireException {
         try {
-            int lengthAndFlag = fields.u16();
-            FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlag & ~MAY_TRUST));
+            int lengthAndFlags = fields.u16();
+            FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlags & ~(MAY_TRUST | UPLOAD)));
             Sha256 sha256 = fields.sha256();
             long sizeBytes = fields.i64();
             Map<String, String> attributes = new TreeMap<>();
@@ -109,7 +113,9 @@ final class HoldCodec {
                 String key = fields.text(fields.u8());
                 attributes.put(key, fields.text(fields.u16()));
             }
-            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), (lengthAndFlag & MAY_TRUST) != 0);
+            boolean mayTrust = (lengthAndFlags & MAY_TRUST) != 0;
+            boolean isUpload = (lengthAndFlags & UPLOAD) != 0;
+            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), mayTrust, isUpload);
         } catch (IllegalArgumentException e) {
             throw WireException.malformed("A request to hold files has an invalid file: " + e.getMessage());
         }

@@ -5,17 +5,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixHasher;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PutFile;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.testing.WatchedStore;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.api.AfterEach;
@@ -60,6 +63,33 @@ final class RelayTest extends FetchFixture {
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(content.length));
         assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(peer.server().stats().waits()).isPositive();
+    }
+
+    @Test
+    void aChunkOfAnUploadDoesNotTakeTheLaneOfSmallPuts() throws Exception {
+        try (PutFile put = store.files().beginPut(entry.path(), 0)) {
+            List<Sha256> ids = new ArrayList<>();
+            put.offer((id, bytes) -> ids.add(id));
+            put.write(ByteBuffer.wrap(content, 0, MIB + 1));
+            FileEntry upload = new FileEntry(
+                    entry.path(),
+                    ids.get(0),
+                    Arrival.UNKNOWN_SIZE,
+                    entry.originNodeId(),
+                    entry.createdAt(),
+                    entry.attributes(),
+                    entry.contentLsn(),
+                    entry.lsn());
+            try (PartialFile prefetched = new WatchedStore(
+                            new MemoryDisk(), new MapManifest(), any -> true, scheduler, () -> Instant.EPOCH)
+                    .files()
+                    .prefetch(upload)) {
+                FetchItem item = new FetchItem(upload, prefetched, new PrefixHasher(), () -> false).upTo(MIB);
+
+                assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(MIB));
+                assertThat(network.sentRequests(Lane.BULK)).isOne();
+            }
+        }
     }
 
     @Test

@@ -110,6 +110,16 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public PartialFile prefetch(FileEntry upload) throws StorageException {
+        return files.prefetch(upload);
+    }
+
+    @Override
+    public PartialFile receive(FileEntry entry, PartialFile prefetched) throws StorageException {
+        return files.receive(entry, prefetched);
+    }
+
+    @Override
     public List<Optional<StorageException>> keep(List<Whole> whole) {
         return files.keep(whole);
     }

@@ -9,10 +9,12 @@ import io.filereplication.GroupId;
 import io.filereplication.ManifestListener;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.PeerTransport;
@@ -55,6 +57,8 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /** One life of a node's process, wired as the plugin wires it: the real puller, server, fetcher and files over the ports. */
@@ -70,6 +74,7 @@ final class Life {
     private static final int HOLDING = 3;
 
     private static final Duration HOLD_TIMEOUT = Duration.ofSeconds(20);
+    private static final int PIECE_BYTES = 300_000;
     private static final long NOT_HELD = -1;
     private static final long OPENING_TIMEOUT_NANOS = 3_000_000_000L;
     /** Beyond what disks that are slow and machines that stand still take from it. */
@@ -106,7 +111,10 @@ final class Life {
     private @Nullable Puller puller;
     private @Nullable Fetcher fetcher;
     private @Nullable WriteQuorum holders;
+    private @Nullable Forwarder forwarder;
     private @Nullable PullProbe probe;
+    /** The uploads that other members have offered. */
+    private final Set<Sha256> offered = new LinkedHashSet<>();
 
     Life(SimulatedNode node) {
         this.node = node;
@@ -200,7 +208,10 @@ final class Life {
                 new ServedFiles(node, files()),
                 members,
                 made::verifySoon,
-                made::hold,
+                (requester, toHold) -> {
+                    toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
+                    return made.hold(requester, toHold);
+                },
                 new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());
         ManifestListener listener = application.after(world.variant().listener(made, node));
@@ -286,6 +297,14 @@ final class Life {
                 isSmall ? HOLD_TIMEOUT : FetchConfig.defaults().progressTimeout(),
                 world.variant().relays(node),
                 NodeLog.of(node.id(), GROUP, scheduler));
+        health.olderBuilds(world.variant().olderBuilds());
+        forwarder = new Forwarder(
+                node.id(),
+                members,
+                watched.watchingPeers(real),
+                health,
+                scheduler,
+                world.variant().relays(node));
         PullerPeers peers = new PullerPeers(
                 watched,
                 watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
@@ -406,6 +425,13 @@ final class Life {
 
     /** The same with a proposal that takes so long. */
     void put(FilePath path, byte[] content, long proposalNanos) {
+        if (world.variant().streamsPuts()) {
+            stream(path, content, proposalNanos, sent -> {
+                kernel.pause(world.faults().between(1, 2_000_000_000L));
+                return !world.faults().chance(5);
+            });
+            return;
+        }
         keepAndRegister(proposalNanos, () -> {
             try (PutFile put = files().beginPut(path, content.length)) {
                 int half = content.length / 2;
@@ -414,6 +440,34 @@ final class Life {
                 return put.finish();
             }
         });
+    }
+
+    /**
+     * Puts a stream, in pieces that do not end with the chunks. Blocks.
+     *
+     * @param client gets the number of bytes after the next piece, and waits for them. Returns false if the client has vanished
+     */
+    void stream(FilePath path, byte[] content, long proposalNanos, IntPredicate client) {
+        AtomicBoolean hasOutcome = new AtomicBoolean();
+        keepAndRegister(proposalNanos, () -> {
+            try (PutFile put = files().beginPut(path, 0)) {
+                Objects.requireNonNull(forwarder).forward(put, path, Attributes.NONE, hasOutcome::get);
+                for (int at = 0; at < content.length; at += PIECE_BYTES) {
+                    int count = Math.min(PIECE_BYTES, content.length - at);
+                    if (!client.test(at + count) || closing) {
+                        throw new StorageException("The client has vanished");
+                    }
+                    put.write(ByteBuffer.wrap(content, at, count));
+                }
+                return put.finish();
+            }
+        });
+        hasOutcome.set(true);
+    }
+
+    /** The number of uploads that other members have offered to this process. */
+    int offeredUploads() {
+        return offered.size();
     }
 
     /** Writes files, which {@link #registerTree} registers later. Blocks. */

@@ -12,6 +12,7 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
@@ -45,6 +46,16 @@ interface Variant {
     /** False if this node takes no part in chains. */
     default boolean relays(SimulatedNode node) {
         return true;
+    }
+
+    /** True if puts come from slow clients, some of which vanish. */
+    default boolean streamsPuts() {
+        return false;
+    }
+
+    /** The members that are known to run a build up to 0.3.0. */
+    default Set<NodeId> olderBuilds() {
+        return Set.of();
     }
 
     /** Of 100 files, how many have several chunks: a bug in resuming shows only there. */

@@ -78,7 +78,7 @@ final class WatchedFetcher implements Fetcher {
                 }
             }
         };
-        return new FetchItem(item.entry(), destination, item.hasher(), item.cancelled(), item.stripes());
+        return new FetchItem(item.entry(), destination, item.hasher(), item.cancelled(), item.stripes(), item.end());
     }
 
     private void remember(NodeId peer, FetchItem item, FetchOutcome outcome) {

@@ -88,6 +88,13 @@ class GoldenBytesTest {
     }
 
     @Test
+    void offerOfAnUpload() {
+        FileToHold upload = new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 1 << 20, Attributes.NONE, false, true);
+        assertThat(hex(HoldCodec.write(List.of(upload))))
+                .isEqualTo("4003" + "612f62" + "03".repeat(32) + "0000000000100000" + "00");
+    }
+
+    @Test
     void held() {
         assertThat(hex(Wired.sealer(9).held(List.of(HoldAnswer.held(7, 10), HoldAnswer.NO_ROOM))))
                 .isEqualTo("46524550" + "01" + "0b" + "ffff" + SESSION_AND_COUNTER + "0000000000000000"

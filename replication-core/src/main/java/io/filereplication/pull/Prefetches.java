@@ -1,0 +1,307 @@
+package io.filereplication.pull;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.HoldAnswer;
+import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.fetch.Chain;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.FetchItem;
+import io.filereplication.fetch.FetchOutcome;
+import io.filereplication.fetch.Forwarder;
+import io.filereplication.fetch.ResumableFile;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.Lock;
+import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Fetches the chunks of other members' uploads, which their {@link Forwarder} offers while the client sends. A prefetch only fills a partial file.
+ * It never keeps or promises one: the ordinary {@link Pull} of that path and origin continues the bytes, and verifies them like those of an earlier attempt.
+ *
+ * <p>A worker fetches only chunks that the origin has already, so none waits for a client. Each upload has a worker when it needs one. If uploads
+ * queued for workers, members that relay to each other could wait in a circle.
+ *
+ * <p>The {@link Owner} decides when a prefetch begins, takes a step and ends. Workers do the I/O.
+ */
+final class Prefetches {
+    static final int MAX_UPLOADS = 2 * Forwarder.MAX_UPLOADS;
+
+    private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
+    /** A step is one request, which bounds its memory. */
+    private static final long STEP_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
+    /** Bytes are deleted after this time without an offer, unless a pull waits for its worker. */
+    private static final Duration OFFER_TIMEOUT = Forwarder.REPEAT.multipliedBy(5);
+    /** A pull waits this long for the chunks that are on their way. */
+    private static final Duration LAST_STEP_TIMEOUT = Duration.ofSeconds(2);
+
+    private static final Duration RELAY_POLL = Duration.ofMillis(10);
+
+    private final PullParts parts;
+    private final Owner owner;
+    private final BooleanSupplier isStopped;
+    private final Predicate<FileEntry> hasPull;
+    /** The prefetches that have not ended. Only the owner uses this map. */
+    private final Map<Key, Prefetch> current = new HashMap<>();
+    /** These, and the ended ones that still have a file. */
+    private final Set<Prefetch> open = ConcurrentHashMap.newKeySet();
+
+    private record Key(NodeId origin, FilePath path) {
+        Key(FileEntry entry) {
+            this(entry.originNodeId(), entry.path());
+        }
+    }
+
+    /** {@code hasPull} tells if a pull has the path and the origin of an entry. */
+    Prefetches(PullParts parts, BooleanSupplier isStopped, Predicate<FileEntry> hasPull) {
+        this.parts = parts;
+        this.owner = parts.owner();
+        this.isStopped = isStopped;
+        this.hasPull = hasPull;
+    }
+
+    /** Responds to the offer of an upload, whose digest is its id. On the owner. */
+    HoldAnswer onOffered(FileEntry offer, long offeredBytes) {
+        if (parts.peers().routes() == null) {
+            return HoldAnswer.NOT_WANTED;
+        }
+        Prefetch prefetch = current.get(new Key(offer));
+        if (prefetch == null || !prefetch.upload.sha256().equals(offer.sha256())) {
+            // The hold request of this upload may have overtaken the offer.
+            boolean isLate = offeredBytes == 0 || hasPull.test(offer);
+            if (isLate || isStopped.getAsBoolean() || open.size() >= MAX_UPLOADS) {
+                return HoldAnswer.BUSY;
+            }
+            if (prefetch != null) {
+                drop(prefetch);
+            }
+            prefetch = new Prefetch(offer, parts.peers().routes().chain());
+            current.put(new Key(offer), prefetch);
+            open.add(prefetch);
+            expireLater(prefetch);
+        }
+        prefetch.offeredNanos = parts.nanoTime();
+        prefetch.offeredBytes = offeredBytes - offeredBytes % PrefixDigests.CHUNK_BYTES;
+        return prefetch.hasFailed ? HoldAnswer.NOT_WANTED : HoldAnswer.fetching(prefetch.receivedBytes);
+    }
+
+    private void startStep(Prefetch prefetch) {
+        long before = prefetch.receivedBytes;
+        long end = Math.min(prefetch.offeredBytes, before + STEP_BYTES);
+        if (end > before && !prefetch.hasFailed && !isStopped.getAsBoolean()) {
+            prefetch.worker.start(() -> prefetch.step(end));
+        }
+    }
+
+    /** Starts the steps that are due. Runs after each event. */
+    void startWork() {
+        current.values().forEach(this::startStep);
+    }
+
+    private void expireLater(Prefetch prefetch) {
+        owner.after(Forwarder.REPEAT, () -> {
+            if (prefetch.isEnded) {
+                return;
+            }
+            if (parts.nanoTime() - prefetch.offeredNanos < OFFER_TIMEOUT.toNanos() || hasPull.test(prefetch.upload)) {
+                expireLater(prefetch);
+            } else {
+                drop(prefetch);
+            }
+        });
+    }
+
+    private void drop(Prefetch prefetch) {
+        end(prefetch, Duration.ZERO);
+        owner.work(prefetch::close);
+    }
+
+    private void end(Prefetch prefetch, Duration lastStep) {
+        current.remove(new Key(prefetch.upload));
+        prefetch.cancelNanos = parts.nanoTime() + lastStep.toNanos();
+        prefetch.isEnded = true;
+    }
+
+    private @Nullable Prefetch take(FileEntry entry) {
+        Prefetch prefetch = current.get(new Key(entry));
+        if (prefetch != null) {
+            end(prefetch, LAST_STEP_TIMEOUT);
+        }
+        return prefetch;
+    }
+
+    /** Opens the partial file of a pull, which takes over the prefetched bytes of its path and origin. On a worker. */
+    ResumableFile receive(FileEntry entry) throws StorageException {
+        boolean mayHaveOne = !open.isEmpty() && entry.sizeBytes() >= PrefixDigests.CHUNK_BYTES;
+        Prefetch prefetch = mayHaveOne ? owner.call(() -> take(entry)) : null;
+        ResumableFile continued = prefetch == null ? null : prefetch.continueAs(entry);
+        return continued != null ? continued : new ResumableFile(parts.files().receive(entry));
+    }
+
+    /** Deletes all prefetched bytes. Call this after the owner has closed. */
+    void close() {
+        for (Prefetch prefetch : open) {
+            if (prefetch.lock.tryLock()) { // a worker may hang in the disk
+                prefetch.closeAndUnlock();
+            }
+        }
+    }
+
+    /** One upload on this node. */
+    private final class Prefetch {
+        final FileEntry upload;
+        final Chain chain;
+        final Owner.Slot worker = owner.newSlot();
+
+        // The owner writes these.
+        long offeredNanos;
+        long offeredBytes;
+        volatile long cancelNanos;
+        volatile boolean isEnded;
+
+        /** Held by the worker that uses the fields below. */
+        final Lock lock = parts.scheduler().newLock();
+
+        final Set<NodeId> failedRelays = new HashSet<>();
+        volatile long receivedBytes;
+        /** True if the bytes were deleted after a failure. */
+        volatile boolean hasFailed;
+
+        @Nullable
+        ResumableFile file;
+
+        @Nullable
+        Arrival arrival;
+
+        Prefetch(FileEntry upload, Chain chain) {
+            this.chain = chain;
+            this.upload = upload;
+        }
+
+        /** Fetches the bytes before {@code end} from the nearest member of the chain that sends them. */
+        void step(long end) throws InterruptedException {
+            lock.lock();
+            try {
+                List<NodeId> peers = new ArrayList<>(chain.relaysOfUpload(upload));
+                peers.removeAll(failedRelays);
+                peers.add(upload.originNodeId());
+                for (NodeId peer : peers) {
+                    if (isEnded || hasFailed || fetch(peer, end)) {
+                        return;
+                    }
+                    failedRelays.add(peer);
+                }
+            } catch (StorageException e) {
+                LOG.debug("Cannot prefetch {}", upload.path(), e);
+                discard();
+            } finally {
+                lock.unlock();
+                if (receivedBytes < end) {
+                    owner.post(() -> offeredBytes = 0); // the next offer tries again
+                }
+            }
+        }
+
+        /** Returns false if the peer has not sent all bytes. */
+        private boolean fetch(NodeId peer, long end) throws StorageException, InterruptedException {
+            long begun = parts.nanoTime();
+            while (true) {
+                FetchOutcome outcome = parts.peers()
+                        .fetcher()
+                        .fetch(peer, List.of(item(peer).upTo(end)))
+                        .get(0);
+                if (outcome instanceof FetchOutcome.NotStored failure) {
+                    throw failure.reason();
+                }
+                if (!(outcome instanceof FetchOutcome.Failed failure)) {
+                    return true;
+                }
+                FetchException.Kind kind = failure.reason().kind();
+                if (kind == FetchException.Kind.CHECKSUM_MISMATCH || kind == FetchException.Kind.BAD_OFFSET) {
+                    parts.counters().failureOf(peer, kind);
+                    discard();
+                    parts.peers().fetcher().reportMismatch(peer, upload);
+                }
+                boolean mayStillBegin = kind == FetchException.Kind.FILE_NOT_ON_PEER
+                        && receivedBytes == 0
+                        && !peer.equals(upload.originNodeId())
+                        && parts.nanoTime() - begun < chain.grace(peer, begun).toNanos();
+                if (!mayStillBegin || isEnded) {
+                    return false;
+                }
+                parts.scheduler().sleep(RELAY_POLL);
+            }
+        }
+
+        private FetchItem item(NodeId peer) throws StorageException {
+            if (file == null) {
+                file = new ResumableFile(parts.files().prefetch(upload));
+                arrival = file.partial().relay(later -> chain.feeds(later, upload.originNodeId()));
+            }
+            ResumableFile target = file;
+            return target.item(
+                    bytes -> {
+                        target.announceTo(Objects.requireNonNull(arrival));
+                        receivedBytes = target.position();
+                        parts.counters().bytesFrom(peer, bytes);
+                    },
+                    () -> owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
+        }
+
+        /** Returns the partial file of {@code entry} with the prefetched bytes; null if there are none, or a peer doubts them. */
+        @Nullable
+        ResumableFile continueAs(FileEntry entry) throws StorageException {
+            lock.lock();
+            try {
+                if (file == null || receivedBytes == 0 || (arrival != null && arrival.isDoubted())) {
+                    return null;
+                }
+                PartialFile partial = parts.files().receive(entry, file.partial());
+                return partial.digests() == null ? file.continuedIn(partial) : new ResumableFile(partial);
+            } finally {
+                closeAndUnlock();
+            }
+        }
+
+        void close() {
+            lock.lock();
+            closeAndUnlock();
+        }
+
+        void closeAndUnlock() {
+            try {
+                discard();
+            } finally {
+                open.remove(this);
+                lock.unlock();
+            }
+        }
+
+        private void discard() {
+            hasFailed = true;
+            try {
+                if (file != null) {
+                    file.partial().discard();
+                }
+            } catch (StorageException e) {
+                parts.log().failure(LOG, "cannot delete the prefetch of {}; the next scan does", upload.path(), e);
+            }
+            file = null;
+        }
+    }
+}
