@@ -109,7 +109,8 @@ final class HoldRequests {
     List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
         List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
         for (Item item : items) {
-            item.response = willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
+            boolean canJudge = !item.file.isUpload() || parts.selection().canJudge(item.entry);
+            item.response = canJudge && willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
             if (item.file.isUpload() && item.isOpen()) {
                 item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
             }

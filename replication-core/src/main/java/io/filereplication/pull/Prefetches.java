@@ -45,6 +45,8 @@ final class Prefetches {
     private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
     /** A step is one request, which bounds its memory. */
     private static final long STEP_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
+    /** This many times the prefetched bytes must stay available. An upload may fail, so it must not make the trash or another put give way. */
+    private static final int SPACE_FACTOR = 4;
     /** Bytes are deleted after this time without an offer, unless a pull waits for its worker. */
     private static final Duration OFFER_TIMEOUT = Forwarder.REPEAT.multipliedBy(5);
     /** A pull waits this long for the chunks that are on their way. */
@@ -197,6 +199,10 @@ final class Prefetches {
         void step(long end) throws InterruptedException {
             lock.lock();
             try {
+                long all = open.stream().mapToLong(each -> each.receivedBytes).sum() + end - receivedBytes;
+                if (!parts.files().hasSpace(SPACE_FACTOR * all)) {
+                    discard();
+                }
                 List<NodeId> peers = new ArrayList<>(chain.relaysOfUpload(upload));
                 peers.removeAll(failedRelays);
                 peers.add(upload.originNodeId());
@@ -204,7 +210,6 @@ final class Prefetches {
                     if (isEnded || hasFailed || fetch(peer, end)) {
                         return;
                     }
-                    failedRelays.add(peer);
                 }
             } catch (StorageException e) {
                 LOG.debug("Cannot prefetch {}", upload.path(), e);
@@ -242,6 +247,9 @@ final class Prefetches {
                         && !peer.equals(upload.originNodeId())
                         && parts.nanoTime() - begun < chain.grace(peer, begun).toNanos();
                 if (!mayStillBegin || isEnded) {
+                    if (kind != FetchException.Kind.BUSY) {
+                        failedRelays.add(peer);
+                    }
                     return false;
                 }
                 parts.scheduler().sleep(RELAY_POLL);

@@ -145,9 +145,6 @@ final class PullAttempt {
         if (routes != null && relaying != null) {
             arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
-        if (arrival != null && file().position() > 0) {
-            file().announceTo(arrival); // the next member has prefetched as far, and continues at once
-        }
     }
 
     private void resume() throws StorageException, InterruptedException {

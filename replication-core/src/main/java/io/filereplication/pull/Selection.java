@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.ReplicationFilter;
 import io.filereplication.FileEntry;
 import io.filereplication.log.NodeLog;
 import org.slf4j.Logger;
@@ -26,6 +27,13 @@ final class Selection {
             log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);
             return true;
         }
+    }
+
+    /** Returns false if a filter may need attributes that an upload gets only at its end. */
+    boolean canJudge(FileEntry upload) {
+        return config.filter().equals(ReplicationFilter.ALL)
+                || upload.path().isHidden()
+                || !upload.attributes().asMap().isEmpty();
     }
 
     boolean isOwn(FileEntry entry) {

@@ -112,6 +112,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     PartialFile receive(FileEntry entry) throws StorageException;
 
+    /** Returns true if this many bytes can be written without deleting anything. */
+    boolean hasSpace(long bytes) throws StorageException;
+
     /** Opens a partial file for an upload, whose size is unknown. The file reserves space as it grows, and takes none from the trash. */
     PartialFile prefetch(FileEntry upload) throws StorageException;
 

@@ -547,6 +547,11 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public boolean hasSpace(long bytes) throws StorageException {
+        return parts.reservations().missing(bytes) <= 0;
+    }
+
+    @Override
     public PartialFile prefetch(FileEntry upload) throws StorageException {
         return receiver.prefetch(upload);
     }

@@ -110,6 +110,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean hasSpace(long bytes) throws StorageException {
+        return files.hasSpace(bytes);
+    }
+
+    @Override
     public PartialFile prefetch(FileEntry upload) throws StorageException {
         return files.prefetch(upload);
     }

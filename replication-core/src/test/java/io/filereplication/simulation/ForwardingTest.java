@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import java.util.Map;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
@@ -161,6 +162,28 @@ final class ForwardingTest {
     }
 
     @Test
+    void aMemberWithAFilterGetsNoBytesBeforeItKnowsTheAttributes() {
+        run(3, () -> {
+            life(1).offerWithoutAttributes();
+
+            put(PATH, content(SIZE), atByte(SIZE - 1, () -> assertThat(received(2)).isLessThan(100_000)));
+            awaitEverywhere(PATH);
+        });
+    }
+
+    @Test
+    void aPrefetchLeavesMostOfTheFreeSpaceToOthers() {
+        run(3, () -> {
+            node(3).limitFreeBytes(2L * SIZE);
+            put(PATH, content(SIZE), atByte(SIZE - 1, () -> {
+                assertThat(partials(2)).hasSize(1);
+                assertThat(partials(3)).isEmpty();
+            }));
+            awaitEverywhere(PATH);
+        });
+    }
+
+    @Test
     void anOlderBuildGetsNoMessageAboutAnUpload() {
         olderBuilds.add(NodeId.of("n2"));
         run(3, () -> {
@@ -203,12 +226,13 @@ final class ForwardingTest {
     @Test
     void anotherPutOfThePathDropsThePrefetchedBytes() {
         run(3, () -> {
-            put(PATH, content(SIZE), atByte(SIZE / 2, () -> {
+            byte[] streamed = content(SIZE);
+            put(PATH, streamed, atByte(SIZE / 2, () -> {
                 life(1).put(PATH, content(SIZE), 1);
                 awaitEverywhere(PATH);
             }));
 
-            assertThat(world.log().head().entries().get(PATH)).isNotNull();
+            assertThat(world.log().head().entries().get(PATH).sha256()).isEqualTo(Book.digestOf(streamed));
         });
     }
 
@@ -273,9 +297,10 @@ final class ForwardingTest {
     @Test
     void aMemberAcceptsALimitedNumberOfUploadsAndPromisesNone() {
         run(3, () -> {
+            Attributes known = Attributes.of(Map.of("from", "stream"));
             List<FileToHold> offers = IntStream.range(0, 20)
                     .mapToObj(i -> new FileToHold(
-                            FilePath.of("file-" + i), Book.digestOf(new byte[i]), CHUNK, Attributes.NONE, false, true))
+                            FilePath.of("file-" + i), Book.digestOf(new byte[i]), CHUNK, known, false, true))
                     .toList();
             List<HoldAnswer> responses = new ArrayList<>();
             kernel.spawn(

@@ -112,6 +112,8 @@ final class Life {
     private @Nullable Fetcher fetcher;
     private @Nullable WriteQuorum holders;
     private @Nullable Forwarder forwarder;
+    /** Each simulated node has a filter, which takes no upload without attributes. */
+    private Attributes offeredAttributes = Attributes.of(Map.of("from", "stream"));
     private @Nullable PullProbe probe;
     /** The uploads that other members have offered. */
     private final Set<Sha256> offered = new LinkedHashSet<>();
@@ -451,7 +453,7 @@ final class Life {
         AtomicBoolean hasOutcome = new AtomicBoolean();
         keepAndRegister(proposalNanos, () -> {
             try (PutFile put = files().beginPut(path, 0)) {
-                Objects.requireNonNull(forwarder).forward(put, path, Attributes.NONE, hasOutcome::get);
+                Objects.requireNonNull(forwarder).forward(put, path, offeredAttributes, hasOutcome::get);
                 for (int at = 0; at < content.length; at += PIECE_BYTES) {
                     int count = Math.min(PIECE_BYTES, content.length - at);
                     if (!client.test(at + count) || closing) {
@@ -463,6 +465,11 @@ final class Life {
             }
         });
         hasOutcome.set(true);
+    }
+
+    /** Later streams are offered like those of S3, whose attributes come last. */
+    void offerWithoutAttributes() {
+        offeredAttributes = Attributes.NONE;
     }
 
     /** The number of uploads that other members have offered to this process. */

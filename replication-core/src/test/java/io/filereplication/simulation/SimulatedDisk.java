@@ -253,7 +253,7 @@ final class SimulatedDisk implements Disk {
             faults.felt(FaultKind.DISK_FULL, node);
             return new Space(0, space.totalBytes());
         }
-        return space;
+        return space.freeBytes() > node.maxFreeBytes() ? new Space(node.maxFreeBytes(), node.maxFreeBytes()) : space;
     }
 
     @Override

@@ -40,6 +40,7 @@ final class SimulatedNode {
 
     private boolean slowToVerify;
     private boolean picky;
+    private long maxFreeBytes = Long.MAX_VALUE;
     private long storageFaults;
     private boolean wasFull;
     private long losesUntil;
@@ -266,6 +267,14 @@ final class SimulatedNode {
 
     boolean isFull() {
         return full;
+    }
+
+    long maxFreeBytes() {
+        return maxFreeBytes;
+    }
+
+    void limitFreeBytes(long bytes) {
+        maxFreeBytes = bytes;
     }
 
     void full(boolean is) {
