@@ -63,6 +63,7 @@ public interface FileReplication {
      * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true on the current
      * manifest. This is faster than waiting before those reads, because the round trip runs beside the replication of the bytes. Blocks like
      * {@link FileChange#commitAsync}. A change that is committed after the check goes unnoticed: only {@link FileChange#expect} is atomic.
+     * A later change of the same caller can overtake this one, unless the caller waits for the result.
      *
      * @param condition called at most once, on a thread of the plugin. It may read the manifest, and must not block
      * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT} without a quorum

@@ -165,6 +165,10 @@ final class Combiner {
     private void log(Run run) {
         List<CompletableFuture<?>> outcomes = new ArrayList<>();
         run.batch().proposals.forEach(proposal -> proposal.enterLog(true).ifPresent(outcomes::add));
+        for (Proposal proposal : run.batch().proposals) {
+            // A change that never gets its quorum says nothing about the speed of this node.
+            var unused = proposal.submitted.thenCompose(Writer.Pending::response).thenRun(() -> adaptTimeout(run));
+        }
         int callers;
         synchronized (this) {
             outcomes.addAll(deferred);
@@ -187,8 +191,12 @@ final class Combiner {
         } else {
             run.timer().cancel();
         }
-        timeoutNanos = Math.max(MIN_TIMEOUT.toNanos(), Math.min(MAX_TIMEOUT.toNanos(), MAX_SLOWDOWN * tookNanos));
         await(run.following(), callers);
+    }
+
+    private synchronized void adaptTimeout(Run run) {
+        long slowNanos = MAX_SLOWDOWN * (scheduler.nanoTime() - run.begunNanos());
+        timeoutNanos = Math.max(MIN_TIMEOUT.toNanos(), Math.min(MAX_TIMEOUT.toNanos(), slowNanos));
     }
 
     private static CompletableFuture<Void> all(List<CompletableFuture<?>> futures) {

@@ -35,7 +35,9 @@ final class EarlyHolds {
     /** Sends the added files if they fill a request. This node counts as their holder, which {@link #takeOver} checks. */
     void sendIfFull(int copies) {
         if (files.size() - sentFiles >= Protocol.MAX_HELD_FILES || unsentBytes >= Protocol.MAX_RESPONSE_BYTES) {
-            begun = begun == null ? new Begun(new Need(copies, true), copies, manifest.round()) : begun;
+            if (begun == null) {
+                begun = new Begun(new Need(copies, files.size() >= Protocol.MAX_HELD_FILES), copies, manifest.round());
+            }
             for (; sentFiles < files.size(); sentFiles++) {
                 begun.need().add(files.get(sentFiles), true);
             }

@@ -1,5 +1,8 @@
 package io.filereplication.s3;
 
+import java.util.function.Supplier;
+import java.util.Optional;
+import java.time.Instant;
 import static io.filereplication.s3.S3Exception.quote;
 
 import io.filereplication.Attributes;
@@ -73,7 +76,7 @@ final class ObjectWrites {
 
     /**
      * Like {@link #put} for a request without conditions that has not waited for the current manifest, and whose body is in memory. The put
-     * depends on its bucket, and on the entry that it replaces, whose attributes and time it respects. If either was out of date, or the put is
+     * depends on its bucket, and on the entry that it replaces, whose attributes and time it respects. If a newer state changes either, or the put is
      * rejected, the request begins again like any other.
      */
     CompletableFuture<Reply> putUnpolled(Request request, Body body) throws S3Exception, StorageException {
@@ -84,17 +87,22 @@ final class ObjectWrites {
                     namespace.requireBucket(request.bucket());
                     return put(request, body);
                 }));
-        FileEntry present = files.get(path);
-        Attributes attributes;
-        try {
-            attributes = Metadata.of(request).attributes(body.etag(), Map.of(), present, clock.instant());
-        } catch (S3Exception e) {
+        Instant now = clock.instant();
+        Supplier<Optional<Attributes>> overPresent = () -> {
+            try {
+                return Optional.of(Metadata.of(request).attributes(body.etag(), Map.of(), files.get(path), now));
+            } catch (S3Exception e) {
+                return Optional.empty();
+            }
+        };
+        Optional<Attributes> attributes = overPresent.get();
+        if (attributes.isEmpty()) {
             return Workers.now(again);
         }
         return namespace
                 .commitIf(
-                        body.put(path, attributes),
-                        () -> namespace.hasBucket(request.bucket()) && Objects.equals(files.get(path), present))
+                        body.put(path, attributes.get()),
+                        () -> namespace.hasBucket(request.bucket()) && overPresent.get().equals(attributes))
                 .thenApply(entries -> Reply.empty(200).with(body))
                 .exceptionallyCompose(failure ->
                         Workers.isConflict(failure) ? Workers.now(again) : CompletableFuture.failedFuture(failure));

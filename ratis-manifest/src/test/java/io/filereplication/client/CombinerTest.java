@@ -266,6 +266,17 @@ final class CombinerTest {
     }
 
     @Test
+    void changesThatNeverGetTheirQuorumDoNotLengthenThatDelay() {
+        for (int i = 0; i < 3; i++) {
+            node.exceptions.put(FilePath.of("stuck" + i), HoldAnswer.NOT_WANTED);
+            node.whileHolding = () -> node.time.advance(Combiner.MAX_TIMEOUT);
+            assertFails(commit(change("stuck" + i)), TooFewCopiesException.class);
+        }
+
+        aMemberThatHangsDelaysOtherChangesOnlyBriefly();
+    }
+
+    @Test
     void aSwitchThatHangsDelaysNobody() {
         node.publishesNothing(true);
         var unused = putAll("a", 2);

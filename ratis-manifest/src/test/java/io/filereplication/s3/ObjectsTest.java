@@ -446,6 +446,7 @@ class ObjectsTest extends WithEndpoint {
             s3.current = () -> CompletableFuture.completedFuture(null);
             FutureTask<?> task = new FutureTask<>(change);
             task.run();
+            assertThat(task).succeedsWithin(Duration.ZERO);
             return CompletableFuture.completedFuture(null);
         });
     }
@@ -483,6 +484,17 @@ class ObjectsTest extends WithEndpoint {
     }
 
     @Test
+    void aSmallPutToABusyKeyIsWrittenOnce() throws Exception {
+        isBehind(() -> {
+            s3.write("sales/a", "of another client");
+            s3.current = () -> CompletableFuture.failedFuture(new AssertionError("a second poll"));
+            return null;
+        });
+
+        put("/sales/a", "1");
+    }
+
+    @Test
     void aSmallPutWithoutAQuorumWritesNothing() throws Exception {
         s3.current = () -> CompletableFuture.failedFuture(new TimeoutException());
         assertThat(send("PUT", "/sales/a").outcome()).isEqualTo("503 ServiceUnavailable");
@@ -491,6 +503,26 @@ class ObjectsTest extends WithEndpoint {
         s3.diskFailure = new StorageException("The disk is not needed any more");
         assertThat(send("PUT", "/sales/a").outcome()).isEqualTo("503 ServiceUnavailable");
         assertThat(s3.paths("sales/")).isEmpty();
+    }
+
+    @Test
+    void aPollThatSucceedsAfterTheErrorResponseWritesNothing() throws Exception {
+        CompletableFuture<Void> poll = new CompletableFuture<>();
+        s3.current = () -> poll;
+        try (Workers workers = new Workers("late")) {
+            Namespace namespace = new Namespace(s3, workers, () -> s3.now);
+            var unused = namespace.awaitCurrent();
+            s3.now = s3.now.plusSeconds(60); // the next wait has the shortest timeout
+            FileChange change = s3.change().put(FilePath.of("sales/a"), s3.keys, Attributes.NONE);
+
+            assertThat(namespace.commitIf(change, () -> true))
+                    .failsWithin(Duration.ofMinutes(1))
+                    .withThrowableThat()
+                    .withCauseInstanceOf(S3Exception.class);
+            poll.complete(null);
+
+            assertThat(s3.paths("sales/")).isEmpty();
+        }
     }
 
     @Test

@@ -419,6 +419,7 @@ public final class WriteQuorum {
 
     private Map<NodeId, String> reasons(Wanted wanted) {
         Map<NodeId, String> reasons = new TreeMap<>(wanted.need.reasons);
+        reasons.keySet().removeAll(wanted.holders);
         for (HoldRequest request : wanted.requests) {
             NodeId id = request.member.id;
             if (!wanted.holders.contains(id)) {
@@ -460,7 +461,9 @@ public final class WriteQuorum {
     }
 
     private void enqueue(HoldRequest request) {
-        RequestQueue queue = request.wanted.need.isBulk ? request.member.bulk : request.member.single;
+        Need need = request.wanted.need;
+        boolean isBulk = need.isBulk || need.files.size() > Protocol.MAX_HELD_FILES; // early holds let a need grow
+        RequestQueue queue = isBulk ? request.member.bulk : request.member.single;
         if (queue.waiting.size() >= MANY) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }
