@@ -6,6 +6,7 @@ import io.filereplication.PrefixHasher;
 import io.filereplication.disk.PartialFile;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  *     {@link FetchException.Kind#CANCELLED}
  * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
  *     outcome, except for a checksum mismatch, which is the fault of {@link Stripes#sender}
- * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload
+ * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload, which may grow meanwhile
  */
 public record FetchItem(
         FileEntry entry,
@@ -28,10 +29,10 @@ public record FetchItem(
         PrefixHasher hasher,
         BooleanSupplier cancelled,
         @Nullable Stripes stripes,
-        long end) {
+        LongSupplier end) {
     /** Creates an item that comes from one peer. */
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
-        this(entry, destination, hasher, cancelled, null, entry.sizeBytes());
+        this(entry, destination, hasher, cancelled, null, entry::sizeBytes);
     }
 
     public FetchItem {
@@ -49,7 +50,7 @@ public record FetchItem(
     }
 
     /** Returns a copy that ends at the chunk boundary {@code offset}. */
-    public FetchItem upTo(long offset) {
+    public FetchItem upTo(LongSupplier offset) {
         return new FetchItem(entry, destination, hasher, cancelled, stripes, offset);
     }
 

@@ -47,7 +47,7 @@ final class FileReception {
 
     /** See {@link FetchItem#end}. */
     long end() {
-        return item.end();
+        return item.end().getAsLong();
     }
 
     boolean isOver() {

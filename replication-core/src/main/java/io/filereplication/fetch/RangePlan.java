@@ -55,7 +55,7 @@ final class RangePlan {
             targets.add(file);
             budget -= length;
             planned += length;
-            if (length == missing) {
+            if (planned == file.entry().sizeBytes()) {
                 advance();
             }
         }

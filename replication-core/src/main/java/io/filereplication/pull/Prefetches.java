@@ -43,8 +43,8 @@ final class Prefetches {
     static final int MAX_UPLOADS = 2 * Forwarder.MAX_UPLOADS;
 
     private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
-    /** A step is one request, which bounds its memory. */
-    private static final long STEP_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
+    /** At most this many bytes are requested and not received, which bounds the memory. */
+    private static final long WINDOW_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
     /** This many times the prefetched bytes must stay available. An upload may fail, so it must not make the trash or another put give way. */
     private static final int SPACE_FACTOR = 4;
     /** Bytes are deleted after this time without an offer, unless a pull waits for its worker. */
@@ -102,11 +102,13 @@ final class Prefetches {
         return prefetch.hasFailed ? HoldAnswer.NOT_WANTED : HoldAnswer.fetching(prefetch.receivedBytes);
     }
 
+    /** A step that runs goes on to the new end, so that its requests overlap. */
     private void startStep(Prefetch prefetch) {
         long before = prefetch.receivedBytes;
-        long end = Math.min(prefetch.offeredBytes, before + STEP_BYTES);
+        long end = Math.min(prefetch.offeredBytes, before + WINDOW_BYTES);
         if (end > before && !prefetch.hasFailed && !isStopped.getAsBoolean()) {
-            prefetch.worker.start(() -> prefetch.step(end));
+            prefetch.end = Math.max(prefetch.end, end);
+            prefetch.worker.start(prefetch::step);
         }
     }
 
@@ -164,6 +166,17 @@ final class Prefetches {
         }
     }
 
+    /** On a worker. */
+    private boolean leavesSpace() {
+        long prefetched = open.stream().mapToLong(prefetch -> prefetch.receivedBytes).sum();
+        try {
+            return parts.files().hasSpace(SPACE_FACTOR * prefetched);
+        } catch (StorageException e) {
+            LOG.debug("Cannot read the free space", e);
+            return false;
+        }
+    }
+
     /** One upload on this node. */
     private final class Prefetch {
         final FileEntry upload;
@@ -173,6 +186,7 @@ final class Prefetches {
         // The owner writes these.
         long offeredNanos;
         long offeredBytes;
+        volatile long end;
         volatile long cancelNanos;
         volatile boolean isEnded;
 
@@ -180,6 +194,7 @@ final class Prefetches {
         final Lock lock = parts.scheduler().newLock();
 
         final Set<NodeId> failedRelays = new HashSet<>();
+        boolean lacksSpace;
         volatile long receivedBytes;
         /** True if the bytes were deleted after a failure. */
         volatile boolean hasFailed;
@@ -195,19 +210,16 @@ final class Prefetches {
             this.upload = upload;
         }
 
-        /** Fetches the bytes before {@code end} from the nearest member of the chain that sends them. */
-        void step(long end) throws InterruptedException {
+        /** Fetches the bytes before {@link #end} from the nearest member of the chain that sends them. */
+        void step() throws InterruptedException {
+            long firstEnd = end;
             lock.lock();
             try {
-                long all = open.stream().mapToLong(each -> each.receivedBytes).sum() + end - receivedBytes;
-                if (!parts.files().hasSpace(SPACE_FACTOR * all)) {
-                    discard();
-                }
                 List<NodeId> peers = new ArrayList<>(chain.relaysOfUpload(upload));
                 peers.removeAll(failedRelays);
                 peers.add(upload.originNodeId());
                 for (NodeId peer : peers) {
-                    if (isEnded || hasFailed || fetch(peer, end)) {
+                    if (isEnded || hasFailed || fetch(peer)) {
                         return;
                     }
                 }
@@ -216,20 +228,24 @@ final class Prefetches {
                 discard();
             } finally {
                 lock.unlock();
-                if (receivedBytes < end) {
+                if (receivedBytes < firstEnd) {
                     owner.post(() -> offeredBytes = 0); // the next offer tries again
                 }
             }
         }
 
         /** Returns false if the peer has not sent all bytes. */
-        private boolean fetch(NodeId peer, long end) throws StorageException, InterruptedException {
+        private boolean fetch(NodeId peer) throws StorageException, InterruptedException {
             long begun = parts.nanoTime();
             while (true) {
                 FetchOutcome outcome = parts.peers()
                         .fetcher()
-                        .fetch(peer, List.of(item(peer).upTo(end)))
+                        .fetch(peer, List.of(item(peer).upTo(() -> end)))
                         .get(0);
+                if (lacksSpace) {
+                    discard();
+                    return true;
+                }
                 if (outcome instanceof FetchOutcome.NotStored failure) {
                     throw failure.reason();
                 }
@@ -267,8 +283,9 @@ final class Prefetches {
                         target.announceTo(Objects.requireNonNull(arrival));
                         receivedBytes = target.position();
                         parts.counters().bytesFrom(peer, bytes);
+                        lacksSpace = !leavesSpace();
                     },
-                    () -> owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
+                    () -> lacksSpace || owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
         }
 
         /** Returns the partial file of {@code entry} with the prefetched bytes; null if there are none, or a peer doubts them. */
@@ -303,6 +320,7 @@ final class Prefetches {
         private void discard() {
             hasFailed = true;
             try {
+                receivedBytes = 0;
                 if (file != null) {
                     file.partial().discard();
                 }
