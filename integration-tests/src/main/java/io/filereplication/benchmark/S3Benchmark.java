@@ -1,9 +1,5 @@
 package io.filereplication.benchmark;
 
-import java.util.LinkedHashMap;
-import java.util.EnumSet;
-import java.util.List;
-import java.util.ArrayList;
 import static io.filereplication.benchmark.S3Servers.BUCKET;
 import static io.filereplication.benchmark.S3Settings.name;
 import static io.filereplication.benchmark.S3Workload.during;
@@ -13,8 +9,12 @@ import io.filereplication.benchmark.S3Settings.Store;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.LongPredicate;
@@ -105,7 +105,8 @@ final class S3Benchmark {
     private void run(Store store) throws Exception {
         if (!S3Stores.isInstalled(store)) {
             describeOnce(name(store) + " is not in the PATH, and is left out");
-        } else if (settings.rows().stream().anyMatch(row -> row != Row.HEAP && (row != Row.CROWD || store == Store.FR))) {
+        } else if (settings.rows().stream()
+                .anyMatch(row -> row != Row.HEAP && (row != Row.CROWD || store == Store.FR))) {
             try (S3Servers servers = new S3Servers(workspace)) {
                 new Rows(store, servers).run();
             }
@@ -124,7 +125,8 @@ final class S3Benchmark {
 
     private void collect(String name, String unit, String goal, double value) {
         if (Double.isFinite(value)) {
-            values.computeIfAbsent(new Name("s3_" + name, unit, goal), unused -> new ArrayList<>()).add(value);
+            values.computeIfAbsent(new Name("s3_" + name, unit, goal), unused -> new ArrayList<>())
+                    .add(value);
         }
     }
 
@@ -135,7 +137,8 @@ final class S3Benchmark {
                 .filter(peer -> peer.getKey() != Store.FR && !(isSmallPut && notDurable.contains(peer.getKey())))
                 .mapToDouble(Map.Entry::getValue)
                 .max()
-                .ifPresent(fastest -> collect(name(figure) + "_vs_fastest", "ratio", ">= " + figure.goal, ours / fastest));
+                .ifPresent(
+                        fastest -> collect(name(figure) + "_vs_fastest", "ratio", ">= " + figure.goal, ours / fastest));
         if (figure == Figure.PUT_4K) {
             collect("put_4k_vs_minio", "ratio", ">= 1.2", ours / speed.getOrDefault(Store.MINIO, Double.NaN));
         }
@@ -259,7 +262,11 @@ final class S3Benchmark {
             if (store == Store.FR) {
                 double coldOverWarm = cold.amount() / cold.seconds() / (warm.amount() / warm.seconds());
                 collect("put_4k_cold_over_warm", "ratio", ">= 0.6", coldOverWarm);
-                collect("puts_per_log_entry", "puts", ">= 8", (double) warm.amount() / (stores.proposals() - proposals));
+                collect(
+                        "puts_per_log_entry",
+                        "puts",
+                        ">= 8",
+                        (double) warm.amount() / (stores.proposals() - proposals));
             }
         }
 

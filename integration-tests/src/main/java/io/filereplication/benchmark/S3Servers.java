@@ -119,9 +119,11 @@ final class S3Servers implements AutoCloseable {
      */
     double flushes() throws IOException {
         Path device = Path.of(Files.getFileStore(home).name());
-        Path block = Path.of("/sys/class/block").resolve((Files.exists(device) ? device.toRealPath() : device).getFileName());
+        Path block = Path.of("/sys/class/block")
+                .resolve((Files.exists(device) ? device.toRealPath() : device).getFileName());
         Path counters = block.resolve(Files.exists(block.resolve("partition")) ? "../stat" : "stat");
-        String[] columns = Files.exists(counters) ? Files.readString(counters).strip().split(" +", -1) : new String[0];
+        String[] columns =
+                Files.exists(counters) ? Files.readString(counters).strip().split(" +", -1) : new String[0];
         return columns.length > FLUSH_COLUMN ? Double.parseDouble(columns[FLUSH_COLUMN]) : Double.NaN;
     }
 

@@ -18,7 +18,14 @@ import java.util.stream.Stream;
  * @param hugeBytes the size of the object for a node with a small heap
  */
 record S3Settings(
-        Set<Store> stores, Set<Row> rows, int turns, Duration time, Duration warmUp, int keys, long largeBytes, long hugeBytes) {
+        Set<Store> stores,
+        Set<Row> rows,
+        int turns,
+        Duration time,
+        Duration warmUp,
+        int keys,
+        long largeBytes,
+        long hugeBytes) {
     enum Store {
         FR,
         MINIO,

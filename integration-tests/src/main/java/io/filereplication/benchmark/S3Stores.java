@@ -1,7 +1,5 @@
 package io.filereplication.benchmark;
 
-import java.util.regex.Pattern;
-import java.time.Duration;
 import static io.filereplication.cluster.S3Connection.KEY_ID;
 import static io.filereplication.cluster.S3Connection.SECRET;
 
@@ -12,10 +10,12 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -67,7 +67,8 @@ final class S3Stores {
         double sum = 0;
         for (int port : httpPorts) {
             try (S3Connection http = new S3Connection(port, Duration.ofMinutes(1))) {
-                sum += PROPOSALS.matcher(http.call("GET", "/metrics").requireSuccess().body())
+                sum += PROPOSALS
+                        .matcher(http.call("GET", "/metrics").requireSuccess().body())
                         .results()
                         .mapToDouble(line -> Double.parseDouble(line.group(1)))
                         .sum();
@@ -130,7 +131,8 @@ final class S3Stores {
             command.addAll(drives);
             servers.start(port, environment, command);
         }
-        return firstLine(servers.run("minio", "--version")) + ": erasure code 2+1, which writes 1.5 copies; syncs by default";
+        return firstLine(servers.run("minio", "--version"))
+                + ": erasure code 2+1, which writes 1.5 copies; syncs by default";
     }
 
     private String seaweedFs() throws IOException, InterruptedException {

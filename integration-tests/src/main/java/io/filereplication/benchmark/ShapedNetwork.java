@@ -45,7 +45,8 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
             workspace.end(newNamespace(workspace));
             return true;
         } catch (IOException e) {
-            System.err.println("Network namespaces need root: links is left out, and s3 runs on loopback. " + e.getMessage());
+            System.err.println(
+                    "Network namespaces need root: links is left out, and s3 runs on loopback. " + e.getMessage());
             return false;
         }
     }

@@ -167,7 +167,8 @@ final class Combiner {
         run.batch().proposals.forEach(proposal -> proposal.enterLog(true).ifPresent(outcomes::add));
         for (Proposal proposal : run.batch().proposals) {
             // A change that never gets its quorum says nothing about the speed of this node.
-            var unused = proposal.submitted.thenCompose(Writer.Pending::response).thenRun(() -> adaptTimeout(run));
+            var unused =
+                    proposal.submitted.thenCompose(Writer.Pending::response).thenRun(() -> adaptTimeout(run));
         }
         int callers;
         synchronized (this) {

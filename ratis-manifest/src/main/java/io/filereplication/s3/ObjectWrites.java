@@ -1,8 +1,5 @@
 package io.filereplication.s3;
 
-import java.util.function.Supplier;
-import java.util.Optional;
-import java.time.Instant;
 import static io.filereplication.s3.S3Exception.quote;
 
 import io.filereplication.Attributes;
@@ -12,13 +9,15 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import java.time.Instant;
 import java.time.InstantSource;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 
 /**
  * PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe.
@@ -102,7 +101,8 @@ final class ObjectWrites {
         return namespace
                 .commitIf(
                         body.put(path, attributes.get()),
-                        () -> namespace.hasBucket(request.bucket()) && overPresent.get().equals(attributes))
+                        () -> namespace.hasBucket(request.bucket())
+                                && overPresent.get().equals(attributes))
                 .thenApply(entries -> Reply.empty(200).with(body))
                 .exceptionallyCompose(failure ->
                         Workers.isConflict(failure) ? Workers.now(again) : CompletableFuture.failedFuture(failure));

@@ -168,7 +168,8 @@ final class Prefetches {
 
     /** On a worker. */
     private boolean leavesSpace() {
-        long prefetched = open.stream().mapToLong(prefetch -> prefetch.receivedBytes).sum();
+        long prefetched =
+                open.stream().mapToLong(prefetch -> prefetch.receivedBytes).sum();
         try {
             return parts.files().hasSpace(SPACE_FACTOR * prefetched);
         } catch (StorageException e) {

@@ -1,7 +1,7 @@
 package io.filereplication.pull;
 
-import io.filereplication.ReplicationFilter;
 import io.filereplication.FileEntry;
+import io.filereplication.ReplicationFilter;
 import io.filereplication.log.NodeLog;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

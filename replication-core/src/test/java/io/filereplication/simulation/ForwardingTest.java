@@ -1,6 +1,5 @@
 package io.filereplication.simulation;
 
-import java.util.Map;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
@@ -17,6 +16,7 @@ import io.filereplication.fetch.Forwarder;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
@@ -166,7 +166,10 @@ final class ForwardingTest {
         run(3, () -> {
             life(1).offerWithoutAttributes();
 
-            put(PATH, content(SIZE), atByte(SIZE - 1, () -> assertThat(received(2)).isLessThan(100_000)));
+            put(
+                    PATH,
+                    content(SIZE),
+                    atByte(SIZE - 1, () -> assertThat(received(2)).isLessThan(100_000)));
             awaitEverywhere(PATH);
         });
     }

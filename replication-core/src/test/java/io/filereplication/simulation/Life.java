@@ -114,6 +114,7 @@ final class Life {
     private @Nullable Forwarder forwarder;
     /** Each simulated node has a filter, which takes no upload without attributes. */
     private Attributes offeredAttributes = Attributes.of(Map.of("from", "stream"));
+
     private @Nullable PullProbe probe;
     /** The uploads that other members have offered. */
     private final Set<Sha256> offered = new LinkedHashSet<>();
