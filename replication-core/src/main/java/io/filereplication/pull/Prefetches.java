@@ -284,7 +284,7 @@ final class Prefetches {
                         target.announceTo(Objects.requireNonNull(arrival));
                         receivedBytes = target.position();
                         parts.counters().bytesFrom(peer, bytes);
-                        lacksSpace = !leavesSpace();
+                        lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !leavesSpace();
                     },
                     () -> lacksSpace || owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
         }

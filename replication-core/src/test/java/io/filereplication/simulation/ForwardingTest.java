@@ -59,7 +59,8 @@ final class ForwardingTest {
             double copies = put(PATH, content, sent -> true) / ((double) content.length / RATE);
             awaitEverywhere(PATH);
 
-            assertThat(copies).isBetween(1.0, 1.15);
+            // A chunk is 4 % of this file. Two hops lead to a majority, and the last chunk waits for the hold.
+            assertThat(copies).isBetween(1.0, 1.2);
             assertThat(sent(1)).isLessThan(content.length + 2L * CHUNK);
             for (int member = 2; member <= 5; member++) {
                 assertThat(received(member)).isLessThan(content.length + RACE_BYTES);
