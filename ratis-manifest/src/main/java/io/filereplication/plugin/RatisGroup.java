@@ -83,7 +83,7 @@ final class RatisGroup implements MemberChange.Group {
     private final MemberRequests requests;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
-    /** Made for the first request, and reused for the next ones, because it caches the leader. */
+    /** Made for the first request, and reused while the leader stays. */
     private @Nullable RaftClient client;
 
     RatisGroup(
@@ -154,7 +154,7 @@ final class RatisGroup implements MemberChange.Group {
     /** Requests the state of the group on one server, which need not be a member. Blocks. */
     static GroupInfoReply info(GroupContext context, RaftPeer server) throws IOException {
         // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient raftClient = connect(context, List.of(server))) {
+        try (RaftClient raftClient = connect(context, List.of(server), null)) {
             GroupManagementApi groups = raftClient.getGroupManagementApi(server.getId());
             RaftGroupId id = context.settings().group();
             // The server would log a stack trace for each request about a group that it lacks.
@@ -328,8 +328,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public void set(Members present, Members next) throws IOException {
-        RaftClient raftClient = client == null ? connect(context, present.voters()) : client;
-        client = raftClient;
+        RaftClient raftClient = clientOfLeader(present);
         try {
             raftClient
                     .admin()
@@ -359,9 +358,28 @@ final class RatisGroup implements MemberChange.Group {
         }
     }
 
+    /**
+     * Returns a client for the leader that this node follows. Ratis's own search adopts the members that any server names, so a member of
+     * another history would lead it away for good.
+     */
+    private RaftClient clientOfLeader(Members present) {
+        NodeId known = status.members().here().leader();
+        RaftPeerId leader = present.voters().stream()
+                .filter(voter -> RaftIds.nodeId(voter).equals(known))
+                .map(RaftPeer::getId)
+                .findAny()
+                .orElse(null);
+        if (client == null || (leader != null && !leader.equals(client.getLeaderId()))) {
+            close();
+            client = connect(context, present.voters(), leader);
+        }
+        return client;
+    }
+
     /** Creates a client that does not retry. */
-    private static RaftClient connect(GroupContext context, Collection<RaftPeer> servers) {
+    private static RaftClient connect(GroupContext context, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
         return RaftClient.newBuilder()
+                .setLeaderId(leader)
                 .setRaftGroup(RaftGroup.valueOf(context.settings().group(), servers))
                 .setProperties(properties(context))
                 .setParameters(context.node().parameters())

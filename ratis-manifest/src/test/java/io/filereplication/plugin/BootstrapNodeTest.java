@@ -45,13 +45,7 @@ class BootstrapNodeTest {
     @TempDir
     Path directory;
 
-    private final List<RaftPeer> peers = Stream.of("n1", "n2", "n3")
-            .map(id -> RaftPeer.newBuilder()
-                    .setId(id)
-                    .setAddress("127.0.0.1:" + FreePorts.next())
-                    .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                    .build())
-            .toList();
+    private final List<RaftPeer> peers = List.of(peer("n1"), peer("n2"), peer("n3"));
     private final RaftProperties properties = new RaftProperties();
     private final RaftGroupId group = RaftGroupId.randomId();
     private final List<FileReplicationNode> started = new ArrayList<>();
@@ -59,6 +53,14 @@ class BootstrapNodeTest {
     @AfterEach
     void stop() {
         started.forEach(FileReplicationNode::close);
+    }
+
+    private static RaftPeer peer(String id) {
+        return RaftPeer.newBuilder()
+                .setId(id)
+                .setAddress("127.0.0.1:" + FreePorts.next())
+                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
+                .build();
     }
 
     private FileReplicationNode start(int number, List<RaftPeer> listed, Duration timeout) throws IOException {
@@ -233,6 +235,25 @@ class BootstrapNodeTest {
 
         first.plugin().close(); // the first half of each stop
         awaitRejectedVote(third, peers.get(0), "another history");
+    }
+
+    /** Ratis's client adopts the members that any server names, and then never finds the leader again. */
+    @Test
+    void aMemberOfAnotherHistoryCanBeRemoved() throws Exception {
+        List<RaftPeer> others = List.of(peers.get(0), peer("n4"));
+        start(settings(2, others)
+                .setStorageRoot(directory.resolve("4/files"))
+                .setRaftDirectory(directory.resolve("4/raft")));
+        put(start(1, others, LIMIT), "other");
+        started.forEach(FileReplicationNode::close);
+        FileReplicationNode second = start(2, peers, Duration.ZERO);
+        start(3, peers, Duration.ZERO);
+        put(second, "ours");
+        start(1, others, LIMIT);
+
+        second.group().changeMembers().force().remove(peers.get(0).getId(), LIMIT);
+
+        put(second, "without n1");
     }
 
     /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
