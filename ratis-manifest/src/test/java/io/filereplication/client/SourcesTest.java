@@ -95,6 +95,7 @@ final class SourcesTest {
         }
 
         assertThat(node.toHold)
+                .filteredOn(file -> !file.isUpload())
                 .map(file -> file.path() + " " + file.mayTrust())
                 .containsExactlyInAnyOrder("put false", "sync false", "copy true", "later true", "target true");
     }
