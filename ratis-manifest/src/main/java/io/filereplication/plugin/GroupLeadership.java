@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.workaround.PendingTransferFix;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
@@ -88,6 +89,10 @@ final class GroupLeadership implements Succession.Raft {
 
     /** Call this once a second. Never blocks. */
     void poll() {
+        RaftServer.Division division = isLeader() ? context.division() : null;
+        if (division != null) {
+            PendingTransferFix.apply(division);
+        }
         if (!isStopping) {
             reachability.probe();
             succession.check();

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
@@ -52,7 +53,15 @@ public final class PrivateAccess {
             field("ServerState", "configurationManager", Object.class),
             field("ConfigurationManager", "initialConf", RaftConfiguration.class));
 
-    private static final List<PrivateAccess> ALL = List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS);
+    static final PrivateAccess PENDING_TRANSFER = new PrivateAccess(
+            "a leader may reject all writes after a transfer of the leadership has failed",
+            "restart the leader then",
+            field("RaftServerImpl", "transferLeadership", Object.class),
+            field("TransferLeadership", "pending", AtomicReference.class),
+            field("TransferLeadership$PendingRequest", "replyFuture", Future.class));
+
+    private static final List<PrivateAccess> ALL =
+            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER);
 
     private final String consequence;
     private final String wayOut;

@@ -1,5 +1,10 @@
 package io.filereplication.plugin;
 
+import java.util.function.Supplier;
+import java.lang.reflect.Constructor;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
+import org.apache.ratis.protocol.ClientId;
+import java.lang.reflect.Method;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -235,6 +240,32 @@ class BootstrapNodeTest {
 
         first.plugin().close(); // the first half of each stop
         awaitRejectedVote(third, peers.get(0), "another history");
+    }
+
+    /** A transfer fails within its call only in a race, so the test starts one to a node that does not exist, past Ratis's checks. */
+    @Test
+    void aLeaderAcceptsWritesAfterATransferThatFailedAtOnce() throws Exception {
+        FileReplicationNode node = start(1, peers.subList(0, 1), LIMIT);
+        put(node, "before");
+        Object transfers = call(node.server().getDivision(group), "getTransferLeadership");
+        Constructor<?> context = Class.forName(transfers.getClass().getName() + "$Context")
+                .getDeclaredConstructor(TransferLeadershipRequest.class, Supplier.class);
+        context.setAccessible(true);
+        Supplier<?> noAppender = () -> null;
+        TransferLeadershipRequest request = new TransferLeadershipRequest(
+                ClientId.randomId(), peers.get(0).getId(), group, 1, peers.get(1).getId(), 1_000);
+
+        Object reply = call(transfers, "start", context.newInstance(request, noAppender));
+
+        assertThat((CompletableFuture<?>) reply).isDone();
+        put(node, "after");
+    }
+
+    private static Object call(Object owner, String name, Object... arguments) throws ReflectiveOperationException {
+        Method method = owner.getClass()
+                .getDeclaredMethod(name, Stream.of(arguments).map(Object::getClass).toArray(Class<?>[]::new));
+        method.setAccessible(true);
+        return method.invoke(owner, arguments);
     }
 
     /** Ratis's client adopts the members that any server names, and then never finds the leader again. */
