@@ -1,6 +1,5 @@
 package io.filereplication.plugin;
 
-import io.filereplication.workaround.PendingTransferFix;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
@@ -8,6 +7,7 @@ import io.filereplication.membership.Reachability;
 import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.workaround.PendingTransferFix;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

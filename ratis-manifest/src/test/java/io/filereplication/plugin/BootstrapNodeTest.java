@@ -1,10 +1,5 @@
 package io.filereplication.plugin;
 
-import java.util.function.Supplier;
-import java.lang.reflect.Constructor;
-import org.apache.ratis.protocol.TransferLeadershipRequest;
-import org.apache.ratis.protocol.ClientId;
-import java.lang.reflect.Method;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -16,6 +11,8 @@ import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,6 +22,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
@@ -32,10 +30,12 @@ import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
@@ -253,7 +253,12 @@ class BootstrapNodeTest {
         context.setAccessible(true);
         Supplier<?> noAppender = () -> null;
         TransferLeadershipRequest request = new TransferLeadershipRequest(
-                ClientId.randomId(), peers.get(0).getId(), group, 1, peers.get(1).getId(), 1_000);
+                ClientId.randomId(),
+                peers.get(0).getId(),
+                group,
+                1,
+                peers.get(1).getId(),
+                1_000);
 
         Object reply = call(transfers, "start", context.newInstance(request, noAppender));
 
@@ -263,7 +268,8 @@ class BootstrapNodeTest {
 
     private static Object call(Object owner, String name, Object... arguments) throws ReflectiveOperationException {
         Method method = owner.getClass()
-                .getDeclaredMethod(name, Stream.of(arguments).map(Object::getClass).toArray(Class<?>[]::new));
+                .getDeclaredMethod(
+                        name, Stream.of(arguments).map(Object::getClass).toArray(Class<?>[]::new));
         method.setAccessible(true);
         return method.invoke(owner, arguments);
     }
