@@ -18,6 +18,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe.
@@ -94,6 +95,7 @@ final class ObjectWrites {
                 return Optional.empty();
             }
         };
+        FileEntry seen = files.get(path);
         Optional<Attributes> attributes = overPresent.get();
         if (attributes.isEmpty()) {
             return Workers.now(again);
@@ -102,10 +104,18 @@ final class ObjectWrites {
                 .commitIf(
                         body.put(path, attributes.get()),
                         () -> namespace.hasBucket(request.bucket())
-                                && overPresent.get().equals(attributes))
+                                && overPresent.get().equals(attributes)
+                                && keepsLastModified(files.get(path), seen, now))
                 .thenApply(entries -> Reply.empty(200).with(body))
                 .exceptionallyCompose(failure ->
                         Workers.isConflict(failure) ? Workers.now(again) : CompletableFuture.failedFuture(failure));
+    }
+
+    /** Returns false if a put that began at {@code begun}, and respects the time of {@code seen}, might look older than {@code present}. */
+    private static boolean keepsLastModified(@Nullable FileEntry present, @Nullable FileEntry seen, Instant begun) {
+        return present == null
+                || present.equals(seen)
+                || !Metadata.lastModified(present).isAfter(begun);
     }
 
     CompletableFuture<Reply> copy(Request request, Operations.Caller caller) throws S3Exception {

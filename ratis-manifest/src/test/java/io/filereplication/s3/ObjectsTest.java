@@ -18,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.HashMap;
@@ -483,8 +484,28 @@ class ObjectsTest extends WithEndpoint {
         assertThat(s3.paths("late/")).isEmpty();
     }
 
+    /** A real node dates a change before the poll, so only a second attempt keeps Last-Modified from going back. */
+    @Test
+    void aSmallPutBeginsAgainIfItsNodeHadNotAppliedALaterTime() throws Exception {
+        Instant later = s3.now.plus(Duration.ofDays(1)).truncatedTo(ChronoUnit.SECONDS);
+        Attributes ofFastClock = Attributes.of(Map.of("s3.time", Long.toString(later.toEpochMilli())));
+        CompletableFuture<Void> secondPoll = new CompletableFuture<>();
+        isBehind(() -> {
+            s3.put(FilePath.of("sales/a"), s3.keys, ofFastClock);
+            s3.current = () -> secondPoll.completeAsync(() -> null, Runnable::run);
+            return null;
+        });
+
+        put("/sales/a", "1");
+
+        assertThat(secondPoll).isDone();
+        assertThat(lastModified("/sales/a")).isEqualTo(later);
+    }
+
     @Test
     void aSmallPutToABusyKeyIsWrittenOnce() throws Exception {
+        s3.now =
+                s3.now.plus(Duration.ofMinutes(10)); // files get the real time, and the other write must not look later
         isBehind(() -> {
             s3.write("sales/a", "of another client");
             s3.current = () -> CompletableFuture.failedFuture(new AssertionError("a second poll"));
