@@ -271,12 +271,13 @@ class DamagedLogNodeTest {
     void aLostListOfMembersIsRestoredFromTheLog() throws Exception {
         stop(3);
         Path file = directory.resolve(raft + "/current/raft-meta.conf");
-        byte[] stored = Files.readAllBytes(file);
         Files.delete(file);
 
         start(3);
 
-        await().atMost(LIMIT).untilAsserted(() -> assertThat(file).hasBinaryContent(stored));
+        // Each election writes a new list.
+        Path ofFirst = directory.resolve("1/raft/" + group.getUuid() + "/current/raft-meta.conf");
+        await().atMost(LIMIT).untilAsserted(() -> assertThat(file).hasSameBinaryContentAs(ofFirst));
     }
 
     /** n2 has not seen n3's last start, so nobody can tell in time. */
