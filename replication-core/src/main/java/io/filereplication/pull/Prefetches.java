@@ -25,6 +25,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -149,11 +150,15 @@ final class Prefetches {
         return prefetch;
     }
 
-    /** Opens the partial file of a pull, which takes over the prefetched bytes of its path and origin. On a worker. */
-    ResumableFile receive(FileEntry entry) throws StorageException {
+    /**
+     * Opens the partial file of a pull, which takes over the prefetched bytes of its path and origin. On a worker.
+     *
+     * @param onBehind gets the relays that did not prefetch these bytes. They have yet to fetch them, so the pull should not wait for them
+     */
+    ResumableFile receive(FileEntry entry, Consumer<Set<NodeId>> onBehind) throws StorageException {
         boolean mayHaveOne = !open.isEmpty() && entry.sizeBytes() >= PrefixDigests.CHUNK_BYTES;
         Prefetch prefetch = mayHaveOne ? owner.call(() -> take(entry)) : null;
-        ResumableFile continued = prefetch == null ? null : prefetch.continueAs(entry);
+        ResumableFile continued = prefetch == null ? null : prefetch.continueAs(entry, onBehind);
         return continued != null ? continued : new ResumableFile(parts.files().receive(entry));
     }
 
@@ -195,6 +200,9 @@ final class Prefetches {
         final Lock lock = parts.scheduler().newLock();
 
         final Set<NodeId> failedRelays = new HashSet<>();
+        /** The relays that never began, for example because of their filter. */
+        final Set<NodeId> withoutPrefetch = new HashSet<>();
+
         boolean lacksSpace;
         volatile long receivedBytes;
         /** True if the bytes were deleted after a failure. */
@@ -259,13 +267,17 @@ final class Prefetches {
                     discard();
                     parts.peers().fetcher().reportMismatch(peer, upload);
                 }
-                boolean mayStillBegin = kind == FetchException.Kind.FILE_NOT_ON_PEER
+                boolean hasNotBegun = kind == FetchException.Kind.FILE_NOT_ON_PEER
                         && receivedBytes == 0
-                        && !peer.equals(upload.originNodeId())
+                        && !peer.equals(upload.originNodeId());
+                boolean mayStillBegin = hasNotBegun
                         && parts.nanoTime() - begun < chain.grace(peer, begun).toNanos();
                 if (!mayStillBegin || isEnded) {
                     if (kind != FetchException.Kind.BUSY) {
                         failedRelays.add(peer);
+                    }
+                    if (hasNotBegun) {
+                        withoutPrefetch.add(peer);
                     }
                     return false;
                 }
@@ -291,13 +303,14 @@ final class Prefetches {
 
         /** Returns the partial file of {@code entry} with the prefetched bytes; null if there are none, or a peer doubts them. */
         @Nullable
-        ResumableFile continueAs(FileEntry entry) throws StorageException {
+        ResumableFile continueAs(FileEntry entry, Consumer<Set<NodeId>> onBehind) throws StorageException {
             lock.lock();
             try {
                 if (file == null || receivedBytes == 0 || (arrival != null && arrival.isDoubted())) {
                     return null;
                 }
                 PartialFile partial = parts.files().receive(entry, file.partial());
+                onBehind.accept(Set.copyOf(withoutPrefetch));
                 return partial.digests() == null ? file.continuedIn(partial) : new ResumableFile(partial);
             } finally {
                 closeAndUnlock();

@@ -123,7 +123,7 @@ final class PullAttempt {
             return;
         }
         try {
-            file = prefetches.receive(entry);
+            file = prefetches.receive(entry, this::passOver);
             PartialFile partial = file.partial();
             PrefixDigests known = partial.digests();
             if (known == null) {
@@ -137,6 +137,12 @@ final class PullAttempt {
             }
         } catch (StorageException e) {
             diskFailed(e);
+        }
+    }
+
+    private void passOver(Set<NodeId> relays) {
+        if (relaying != null) {
+            peers = badBytesLast(relaying.passOver(relays));
         }
     }
 

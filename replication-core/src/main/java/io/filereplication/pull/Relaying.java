@@ -32,6 +32,7 @@ final class Relaying {
     private final List<NodeId> candidates;
 
     private List<NodeId> relays = List.of();
+    private Set<NodeId> passedOver = Set.of();
     private long begunNanos;
     private Duration pause = Duration.ZERO;
     private Races.@Nullable Leg leg;
@@ -50,10 +51,18 @@ final class Relaying {
 
     /** The peers to try now, in order. */
     List<NodeId> peers() {
-        relays = chain.relays(entry);
+        relays = chain.relays(entry).stream()
+                .filter(relay -> !passedOver.contains(relay))
+                .toList();
         Set<NodeId> peers = new LinkedHashSet<>(relays);
         peers.addAll(candidates);
         return List.copyOf(peers);
+    }
+
+    /** Leaves {@code behind} out of the chain of this attempt, and returns the new {@link #peers}. */
+    List<NodeId> passOver(Set<NodeId> behind) {
+        passedOver = behind;
+        return peers();
     }
 
     /** Returns true if {@code peer} is one of the relays of the last {@link #peers}. */

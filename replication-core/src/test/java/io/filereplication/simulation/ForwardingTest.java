@@ -60,7 +60,7 @@ final class ForwardingTest {
             awaitEverywhere(PATH);
 
             // A chunk is 4 % of this file. Two hops lead to a majority, and the last chunk waits for the hold.
-            assertThat(copies).isBetween(1.0, 1.2);
+            assertThat(copies).isBetween(1.0, 1.17);
             assertThat(sent(1)).isLessThan(content.length + 2L * CHUNK);
             for (int member = 2; member <= 5; member++) {
                 assertThat(received(member)).isLessThan(content.length + RACE_BYTES);
@@ -171,6 +171,18 @@ final class ForwardingTest {
                     PATH,
                     content(SIZE),
                     atByte(SIZE - 1, () -> assertThat(received(2)).isLessThan(100_000)));
+            awaitEverywhere(PATH);
+        });
+    }
+
+    @Test
+    void aRelayThatPrefetchesNothingDelaysNoPut() {
+        run(3, () -> {
+            life(2).declineUploads();
+
+            double copies = put(PATH, content(2 * SIZE), sent -> true) / (2.0 * SIZE / RATE);
+
+            assertThat(copies).isLessThan(1.5);
             awaitEverywhere(PATH);
         });
     }

@@ -6,6 +6,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
+import io.filereplication.HoldAnswer;
 import io.filereplication.ManifestListener;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
@@ -115,6 +116,8 @@ final class Life {
     /** Each simulated node has a filter, which takes no upload without attributes. */
     private Attributes offeredAttributes = Attributes.of(Map.of("from", "stream"));
 
+    private boolean declinesUploads;
+
     private @Nullable PullProbe probe;
     /** The uploads that other members have offered. */
     private final Set<Sha256> offered = new LinkedHashSet<>();
@@ -213,7 +216,9 @@ final class Life {
                 made::verifySoon,
                 (requester, toHold) -> {
                     toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
-                    return made.hold(requester, toHold);
+                    return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
+                            ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
+                            : made.hold(requester, toHold);
                 },
                 new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());
@@ -471,6 +476,11 @@ final class Life {
     /** Later streams are offered like those of S3, whose attributes come last. */
     void offerWithoutAttributes() {
         offeredAttributes = Attributes.NONE;
+    }
+
+    /** This process prefetches nothing, like the only member with a filter. */
+    void declineUploads() {
+        declinesUploads = true;
     }
 
     /** The number of uploads that other members have offered to this process. */
