@@ -2,6 +2,7 @@ package io.filereplication.benchmark;
 
 import static io.filereplication.benchmark.S3Servers.BUCKET;
 import static io.filereplication.benchmark.S3Settings.name;
+import static io.filereplication.benchmark.S3Workload.CONNECTIONS;
 import static io.filereplication.benchmark.S3Workload.during;
 
 import io.filereplication.benchmark.S3Settings.Row;
@@ -48,6 +49,7 @@ final class S3Benchmark {
     private enum Figure {
         PUT_4K_COLD("PUT", 1, 1),
         PUT_4K("PUT", 1, 1.5),
+        PUT_4K_LONE("PUT", 1, 1),
         GET_4K("GET", 1, 1),
         LIST("key", 1, 3),
         PUT_LARGE("MB", 1e6, 1),
@@ -132,7 +134,7 @@ final class S3Benchmark {
 
     private void compare(Figure figure, Map<Store, Double> speed) {
         double ours = speed.getOrDefault(Store.FR, Double.NaN);
-        boolean isSmallPut = figure == Figure.PUT_4K || figure == Figure.PUT_4K_COLD;
+        boolean isSmallPut = figure.unit.equals("PUT");
         speed.entrySet().stream()
                 .filter(peer -> peer.getKey() != Store.FR && !(isSmallPut && notDurable.contains(peer.getKey())))
                 .mapToDouble(Map.Entry::getValue)
@@ -245,13 +247,15 @@ final class S3Benchmark {
 
         private void smallPuts() throws Exception {
             Duration coldTime = Collections.min(List.of(COLD_TIME, settings.warmUp()));
-            Cost cold = cost(servers, () -> workload.putSmall(during(coldTime)));
+            Cost cold = cost(servers, () -> workload.putSmall(CONNECTIONS, during(coldTime)));
             add(Figure.PUT_4K_COLD, cold);
-            workload.putSmall(during(settings.warmUp().minus(coldTime)));
+            if (store == Store.FR) { // the others have no compiler that must warm up
+                workload.putSmall(CONNECTIONS, during(settings.warmUp().minus(coldTime)));
+            }
             servers.settle();
             double flushes = servers.flushes();
             long proposals = stores.proposals();
-            Cost warm = cost(servers, () -> workload.putSmall(during(settings.time())));
+            Cost warm = cost(servers, () -> workload.putSmall(CONNECTIONS, during(settings.time())));
             add(Figure.PUT_4K, warm);
 
             double syncs = (servers.flushes() - flushes) / warm.amount();
@@ -268,6 +272,7 @@ final class S3Benchmark {
                         ">= 8",
                         (double) warm.amount() / (stores.proposals() - proposals));
             }
+            add(Figure.PUT_4K_LONE, () -> workload.putSmall(1, during(settings.time())));
         }
 
         private void large() throws Exception {

@@ -63,8 +63,8 @@ final class S3Workload {
     }
 
     /** Puts new objects, and returns their number. */
-    long putSmall(LongPredicate goesOn) throws IOException, InterruptedException {
-        return repeat(CONNECTIONS, servers.size(), goesOn, (connection, number) -> putSmall(connection));
+    long putSmall(int connections, LongPredicate goesOn) throws IOException, InterruptedException {
+        return repeat(connections, servers.size(), goesOn, (connection, number) -> putSmall(connection));
     }
 
     static void putSmall(S3Connection connection) throws IOException {
