@@ -317,7 +317,8 @@ final class ChangeRequest {
         @Override
         public int read(ByteBuffer target) throws IOException {
             int bytes = file.read(target);
-            if (bytes > 0) {
+            // A small file takes one read. A message for each would slow a tree.
+            if (bytes > 0 && (conversation.isProgressDue() || file.position() > bytes)) {
                 try {
                     conversation.progress("putting", file.position(), file.size(), true);
                 } catch (DisconnectedException e) {

@@ -43,16 +43,25 @@ final class Conversation {
     /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
     private static final Duration STALL_TIMEOUT = Duration.ofMinutes(5);
 
+    private static final Duration PROGRESS_INTERVAL = Duration.ofMillis(50);
+    private static final long NEVER = Long.MAX_VALUE;
+
     static final int ENTRIES_AT_ONCE = 250;
 
     private final SocketChannel connection;
     private final MessageChannel channel;
     private final Scheduler scheduler;
+    private long nextProgressNanos;
+    /** The timeout of the read or write that is under way. Only {@link #watch} reads it, because a timer for each message would slow a tree. */
+    private volatile long deadlineNanos = NEVER;
+
+    private volatile Scheduler.Cancellable timer = () -> {};
 
     Conversation(SocketChannel connection, Scheduler scheduler) {
         this.connection = connection;
         this.channel = new MessageChannel(connection);
         this.scheduler = scheduler;
+        this.nextProgressNanos = scheduler.nanoTime();
     }
 
     /** Executes the requests of a conversation. */
@@ -65,12 +74,17 @@ final class Conversation {
 
     /** Handles one request after another, until a request fails or the command closes the connection. {@code node} begins log lines. */
     void serve(String node, Handler handler) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(IDLE_TIMEOUT, this::disconnect);
+        deadlineNanos = scheduler.nanoTime() + IDLE_TIMEOUT.toNanos();
+        watch();
         try {
             channel.greet();
+            handleRequests(node, handler);
         } finally {
-            guard.cancel();
+            timer.cancel();
         }
+    }
+
+    private void handleRequests(String node, Handler handler) throws IOException {
         while (true) {
             ByteString message = receive(IDLE_TIMEOUT);
             if (message == null) {
@@ -160,7 +174,13 @@ final class Conversation {
         reply(ReplyProto.newBuilder().setData(data).build());
     }
 
+    /** Returns false if the command has just got a {@link #progress}. */
+    boolean isProgressDue() {
+        return scheduler.nanoTime() - nextProgressNanos >= 0;
+    }
+
     void progress(String task, long done, long total, boolean bytes) throws DisconnectedException {
+        nextProgressNanos = scheduler.nanoTime() + PROGRESS_INTERVAL.toNanos();
         reply(ReplyProto.newBuilder()
                 .setProgress(ProgressProto.newBuilder()
                         .setTask(task)
@@ -199,21 +219,32 @@ final class Conversation {
 
     /** Sends {@code reply}. Closes the connection if the command does not read. */
     private void send(ReplyProto reply) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(STALL_TIMEOUT, this::disconnect);
+        deadlineNanos = scheduler.nanoTime() + STALL_TIMEOUT.toNanos();
         try {
             channel.send(reply);
         } finally {
-            guard.cancel();
+            deadlineNanos = NEVER;
         }
     }
 
     /** Receives a message. Closes the connection after {@code limit} without one. */
     private @Nullable ByteString receive(Duration limit) throws IOException {
-        Scheduler.Cancellable guard = scheduler.schedule(limit, this::disconnect);
+        deadlineNanos = scheduler.nanoTime() + limit.toNanos();
         try {
             return channel.receive();
         } finally {
-            guard.cancel();
+            deadlineNanos = NEVER;
+        }
+    }
+
+    /** Runs at least once in the shortest timeout, so it is in time for each later deadline. */
+    private void watch() {
+        long deadline = deadlineNanos;
+        long left = deadline == NEVER ? NEVER : deadline - scheduler.nanoTime();
+        if (left <= 0) {
+            disconnect();
+        } else if (connection.isOpen()) {
+            timer = scheduler.schedule(Duration.ofNanos(Math.min(left, IDLE_TIMEOUT.toNanos())), this::watch);
         }
     }
 
