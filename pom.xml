@@ -99,8 +99,8 @@
     <coverage.argLine />
     <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. -->
     <test.memory>-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m</test.memory>
-    <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time. -->
-    <test.jvm>-XX:TieredStopAtLevel=1 ${test.memory}</test.jvm>
+    <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time, but the default code cache is too small. -->
+    <test.jvm>-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m ${test.memory}</test.jvm>
   </properties>
 
   <dependencyManagement>

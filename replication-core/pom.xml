@@ -47,8 +47,9 @@
             <id>default-test</id>
             <configuration>
               <!-- These tests hash many bytes, and only code of the C2 compiler uses the processor's instructions for that. The directives
-                   leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output. -->
-              <argLine>@{coverage.argLine} ${test.memory} -XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
+                   leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
+                   C1's code need not collect profiles then. -->
+              <argLine>@{coverage.argLine} ${test.memory} -XX:+UnlockDiagnosticVMOptions -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
               <excludes>
                 <exclude>**/simulation/**</exclude>
               </excludes>
@@ -61,8 +62,9 @@
               <goal>test</goal>
             </goals>
             <configuration>
-              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code. -->
-              <argLine>@{coverage.argLine} ${test.memory}</argLine>
+              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
+                   Less inlining makes the compiler cheaper. -->
+              <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
               <includes>
                 <include>**/simulation/*Test.java</include>
