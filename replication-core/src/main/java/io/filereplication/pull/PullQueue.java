@@ -42,6 +42,8 @@ final class PullQueue {
         private final boolean isSmall;
         private final NavigableMap<Long, Pull> byTurn = new TreeMap<>();
         private int workers;
+        /** The pulls that a registration has caused. */
+        private int newFiles;
 
         private Line(Purpose purpose, boolean isSmall) {
             this.purpose = purpose;
@@ -50,13 +52,16 @@ final class PullQueue {
     }
 
     private final int workers;
+    private final int newFileAllowance;
     private final Map<Purpose, Line> smallLines = new EnumMap<>(Purpose.class);
     private final Map<Purpose, Line> largeLines = new EnumMap<>(Purpose.class);
     private long firstTurn;
     private long lastTurn;
 
-    PullQueue(int workers) {
+    /** {@code newFileAllowance} is the number of new files, small and also large, that wait without counting in the {@link #depth}. */
+    PullQueue(int workers, int newFileAllowance) {
         this.workers = workers;
+        this.newFileAllowance = newFileAllowance;
         for (Purpose purpose : Purpose.values()) {
             smallLines.put(purpose, new Line(purpose, true));
             largeLines.put(purpose, new Line(purpose, false));
@@ -81,16 +86,22 @@ final class PullQueue {
     }
 
     void add(Pull pull, Queued place) {
-        line(place.purpose(), isSmall(pull.entry)).byTurn.put(place.turn(), pull);
+        Line line = line(place.purpose(), isSmall(pull.entry));
+        line.byTurn.put(place.turn(), pull);
+        line.newFiles += pull.occasion == Occasion.REGISTERED && line.purpose == Purpose.FETCH ? 1 : 0;
     }
 
     void remove(Pull pull, Queued place) {
-        line(place.purpose(), isSmall(pull.entry)).byTurn.remove(place.turn());
+        Line line = line(place.purpose(), isSmall(pull.entry));
+        line.byTurn.remove(place.turn());
+        line.newFiles -= pull.occasion == Occasion.REGISTERED && line.purpose == Purpose.FETCH ? 1 : 0;
     }
 
     /** The number of small or large files that {@link PullerConfig#queueSize()} limits. */
     int depth(boolean isSmall) {
-        return line(Purpose.FETCH, isSmall).byTurn.size()
+        Line toFetch = line(Purpose.FETCH, isSmall);
+        return toFetch.byTurn.size()
+                - Math.min(toFetch.newFiles, newFileAllowance)
                 + line(Purpose.VERIFY, isSmall).byTurn.size();
     }
 

@@ -71,6 +71,14 @@ public record PullerConfig(
                 /* catchUpHighWater= */ 0.8);
     }
 
+    /**
+     * How many small and how many large new files may wait beside the {@code queueSize}, in a group with a chain. A chain needs the order of the
+     * log on all members, which a scan does not keep. A waiting pull needs about 300 bytes.
+     */
+    int newFileAllowance() {
+        return 4 * waitingSize;
+    }
+
     /** The number of workers that the scheduler should have. */
     public int threads() {
         return 2 * workers + 1 + PullQueue.SMALL_HOLD_WORKERS + Prefetches.MAX_UPLOADS + BACKGROUND_THREADS;

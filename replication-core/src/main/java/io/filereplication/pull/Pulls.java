@@ -119,7 +119,7 @@ final class Pulls {
         this.worker = new PullWorker(
                 parts, prefetches, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
         this.publisher = new PublishWorker(parts);
-        this.queue = new PullQueue(config.workers());
+        this.queue = new PullQueue(config.workers(), parts.peers().routes() == null ? 0 : config.newFileAllowance());
         this.publishing = owner.newSlot();
     }
 

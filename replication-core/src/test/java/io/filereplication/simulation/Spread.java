@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.store.PendingFile;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -14,6 +15,7 @@ import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
+import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -79,6 +81,7 @@ final class Spread {
     record Outcome(double put, double everywhere, double catchUp, double originCopies, List<String> violations) {}
 
     private final Plan plan;
+    private final UnaryOperator<PullerConfigBuilder> settings;
     private final Kernel kernel;
     private final World world;
     private final Links links;
@@ -92,9 +95,10 @@ final class Spread {
     private double catchUp = Double.NaN;
     private double originCopies = Double.NaN;
 
-    private Spread(Plan plan, CarrierPool pool, Trace trace) {
+    private Spread(Plan plan, UnaryOperator<PullerConfigBuilder> settings, CarrierPool pool, Trace trace) {
         SplittableRandom random = new SplittableRandom(plan.seed());
         this.plan = plan;
+        this.settings = settings;
         this.kernel = new Kernel(random.nextLong(), SWITCH_PERMILLE, pool, trace);
         long seed = random.nextLong() << 1 | (plan.waitsForMajority() ? 0 : 1);
         this.world = new World(kernel, seed, plan.members() + 1, new Nodes(), Wanted.EVERYTHING);
@@ -109,6 +113,11 @@ final class Spread {
         @Override
         public boolean hasSmallLimits() {
             return false;
+        }
+
+        @Override
+        public PullerConfigBuilder config(PullerConfigBuilder config) {
+            return settings.apply(config);
         }
 
         @Override
@@ -136,7 +145,12 @@ final class Spread {
     }
 
     static Outcome run(Plan plan, CarrierPool pool, Trace trace) {
-        Spread spread = new Spread(plan, pool, trace);
+        return run(plan, UnaryOperator.identity(), pool, trace);
+    }
+
+    /** A run in which {@code settings} changes the defaults of all nodes. */
+    static Outcome run(Plan plan, UnaryOperator<PullerConfigBuilder> settings, CarrierPool pool, Trace trace) {
+        Spread spread = new Spread(plan, settings, pool, trace);
         try (Rotation rotation = spread.world.rotation()) {
             spread.kernel.run(spread::run);
         }
