@@ -68,8 +68,11 @@ public final class Chain {
     private static final class Link {
         /** When the peer last sent bytes of a relayed file. */
         long sentNanos;
+        /** How long the peer gets to begin a file, after it last sent bytes. On a slow link, a busy relay is silent for seconds. */
+        final SilenceLimit grace = new SilenceLimit(GRACE, MAX_GRACE);
 
-        /** Until this time, the registered small files of which the peer is the origin belong to a batch. */
+        boolean hadBatch;
+        /** The small files of which the peer is the origin belong to its last batch if they were queued before this time. */
         long batchUntil;
         /** The bytes of those files in the period that ends at {@link #countUntil}. */
         long countedBytes;
@@ -84,8 +87,6 @@ public final class Chain {
 
         Link(long now) {
             sentNanos = now;
-            batchUntil = now;
-            countUntil = now;
             slowUntil = now;
             absentUntil = now;
         }
@@ -102,27 +103,34 @@ public final class Chain {
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */
     public synchronized void relaysBatch(NodeId origin) {
-        links.of(origin).batchUntil = ticker.nanoTime() + BATCH_MEMORY;
+        Link link = links.of(origin);
+        link.hadBatch = true;
+        link.batchUntil = ticker.nanoTime() + BATCH_MEMORY;
     }
 
     /**
-     * Records that this node pulls a file that was just registered, and returns true if the file comes along the chain. The small files of one
-     * origin are a batch when they follow each other quickly.
+     * Records that this node pulls a file that was just registered. The small files of one origin are a batch when they were queued quickly after
+     * each other. The time of the pull would not tell, because on a slow link a worker needs seconds for the files before.
      */
-    public synchronized boolean beginsRelayed(FileEntry entry) {
-        if (isRelayed(entry.sizeBytes())) {
-            return true;
+    public synchronized void pulls(FileEntry entry, long queuedNanos) {
+        if (isRelayed(entry.sizeBytes()) || entry.sizeBytes() <= TINY_BYTES) {
+            return;
         }
         Link link = links.of(entry.originNodeId());
-        if (!isFuture(link.countUntil)) {
-            link.countUntil = ticker.nanoTime() + BATCH_MEMORY;
+        if (link.countedBytes == 0 || queuedNanos - link.countUntil >= 0) {
+            link.countUntil = queuedNanos + BATCH_MEMORY;
             link.countedBytes = 0;
         }
-        link.countedBytes += entry.sizeBytes() > TINY_BYTES ? entry.sizeBytes() : 0;
+        link.countedBytes += entry.sizeBytes();
         if (isRelayed(link.countedBytes)) {
             relaysBatch(entry.originNodeId());
         }
-        return isFuture(link.batchUntil);
+    }
+
+    /** Returns true if a new file comes along the chain. Pass all files of a job to {@link #pulls} first, so that they take the same way. */
+    public synchronized boolean isRelayed(FileEntry entry, long queuedNanos) {
+        Link link = links.of(entry.originNodeId());
+        return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
     }
 
     /** The order of the members in the chain of {@code origin}. */
@@ -155,13 +163,14 @@ public final class Chain {
         return relays(upload).stream().filter(health::knowsUploads).toList();
     }
 
-    /** How long after {@code begunNanos}, the start of a transfer, {@code relay} may still lack the file. */
+    /** How long after {@code begunNanos}, when a relay first lacked a file, {@code relay} may still lack it. */
     public synchronized Duration grace(NodeId relay, long begunNanos) {
         Link link = links.of(relay);
         if (isFuture(link.absentUntil)) {
             return SHORT_GRACE;
         }
-        Duration grace = GRACE.plusNanos(Math.max(0, link.sentNanos - begunNanos));
+        Duration grace =
+                Duration.ofNanos(link.grace.nanos(ticker.nanoTime()) + Math.max(0, link.sentNanos - begunNanos));
         return grace.compareTo(MAX_GRACE) < 0 ? grace : MAX_GRACE;
     }
 
@@ -179,9 +188,12 @@ public final class Chain {
         return !origin.equals(self) && membership.members().contains(origin) && health.isWellFor(origin, entry.path());
     }
 
-    /** Records that {@code source} has just sent bytes of a relayed file. */
-    synchronized void sent(NodeId source) {
-        links.of(source).sentNanos = ticker.nanoTime();
+    /** Records that {@code source} has just sent bytes of a relayed file, in a fetch that began at {@code begunNanos}. */
+    synchronized void sent(NodeId source, long begunNanos) {
+        Link link = links.of(source);
+        long now = ticker.nanoTime();
+        link.grace.waited(Math.min(now - begunNanos, now - link.sentNanos), now);
+        link.sentNanos = now;
     }
 
     /** The time at which {@code source} last sent bytes of a relayed file. */

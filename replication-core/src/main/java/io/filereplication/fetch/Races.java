@@ -50,7 +50,7 @@ public final class Races {
 
     private static final long MAX_RACE_PAUSE = 16 * SECOND;
     /** On a slow link, the pause is at least this multiple of the time of the race. */
-    private static final int RACE_SHARE = 10;
+    private static final int RACE_SHARE = 20;
 
     private static final long MAX_SLOW_RACE_PAUSE = 64 * SECOND;
 
@@ -72,7 +72,7 @@ public final class Races {
         long reviewedNanos;
 
         long reviewedBytes;
-        /** The most bytes that the peer has sent between two reviews. */
+        /** The most bytes that the peer has sent in the interval of a review. */
         long bestBytes;
         /** The number of races that the peer has lost. */
         long losses;
@@ -116,11 +116,13 @@ public final class Races {
     /**
      * Begins a leg of the transfer of {@code entry}. The largest file of a batch stands for the batch.
      *
+     * @param last the last file of the batch, or {@code entry}. A rival is ahead only if it has this file
      * @param position the number of bytes that are here
      * @param earlierLegs the number of legs of this transfer that a review has ended
      */
-    public synchronized Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
-        return new Leg(entry, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
+    public synchronized Leg begin(FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs) {
+        return new Leg(
+                entry, last, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
     }
 
     /** A request whose only result is if {@code peer} sends the range. */
@@ -138,14 +140,17 @@ public final class Races {
     /** The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a better source. */
     public final class Leg {
         private final FileEntry entry;
+        private final FileEntry last;
         private final NodeId source;
         private final Link link;
         private final long noReturnBefore;
         private final long lossesBefore;
+        private final long begunNanos;
         private final long firstReviewNanos;
 
         private long position;
         private long bytesAtReview;
+        private long reviewNanos;
         private int reviews;
 
         private boolean hasEnded;
@@ -159,8 +164,9 @@ public final class Races {
         private long raceNanos;
         private long rivalBytes;
 
-        private Leg(FileEntry entry, NodeId source, long position, long noReturnBefore) {
+        private Leg(FileEntry entry, FileEntry last, NodeId source, long position, long noReturnBefore) {
             this.entry = entry;
+            this.last = last;
             this.source = source;
             this.position = position;
             this.noReturnBefore = noReturnBefore;
@@ -170,6 +176,8 @@ public final class Races {
                 link.reviewed(ticker.nanoTime());
             }
             this.bytesAtReview = link.reviewedBytes;
+            this.reviewNanos = link.reviewedNanos;
+            this.begunNanos = ticker.nanoTime();
             this.firstReviewNanos = link.reviewedNanos + REVIEW_INTERVAL.toNanos();
         }
 
@@ -183,7 +191,7 @@ public final class Races {
             synchronized (Races.this) {
                 position += bytes;
                 link.bytes += bytes;
-                chain.sent(source);
+                chain.sent(source, begunNanos);
             }
         }
 
@@ -213,8 +221,11 @@ public final class Races {
         /** Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to {@link #probed}. */
         public @Nullable Probe review() {
             synchronized (Races.this) {
-                long bytes = link.bytes - bytesAtReview;
+                // A race delays the next review, by seconds on a slow link. The source must not look faster for that.
+                double intervals = Math.max(1, (double) (ticker.nanoTime() - reviewNanos) / REVIEW_INTERVAL.toNanos());
+                long bytes = (long) ((link.bytes - bytesAtReview) / intervals);
                 bytesAtReview = link.bytes;
+                reviewNanos = ticker.nanoTime();
                 link.reviewed(ticker.nanoTime());
                 reviews++;
                 if (isOver()) {
@@ -287,7 +298,7 @@ public final class Races {
             stage = Stage.LEAD;
             long lead = RACE_BYTES + (distance - 1) * HOP_BYTES;
             return new Probe(
-                    above.get(distance), entry, Math.min(entry.sizeBytes(), position - position % CHUNK + lead), 0);
+                    above.get(distance), last, Math.min(last.sizeBytes(), position - position % CHUNK + lead), 0);
         }
 
         /** Returns true if the result of the running probe no longer matters. */
@@ -311,10 +322,10 @@ public final class Races {
                     bytesAtRace = link.bytes;
                     raceNanos = ticker.nanoTime();
                     rivalBytes = 0;
-                    FileEntry sample = link.sample;
-                    if (sample != null
-                            && !Chain.isRelayed(entry.sizeBytes())
-                            && sample.sizeBytes() > entry.sizeBytes()) {
+                    if (!Chain.isRelayed(entry.sizeBytes())) {
+                        FileEntry sample = link.sample != null && link.sample.sizeBytes() > entry.sizeBytes()
+                                ? link.sample
+                                : entry;
                         return new Probe(probe.peer(), sample, 0, Math.min(HEAT_BYTES, sample.sizeBytes()));
                     }
                     long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - HEAT_BYTES);

@@ -247,11 +247,12 @@ final class PullAttempt {
 
     /** Begins the review of the largest relayed file; null if no file is relayed. */
     private static Relaying.@Nullable Review review(NodeId peer, List<PullAttempt> attempts) {
+        FileEntry last = attempts.get(attempts.size() - 1).entry;
         return attempts.stream()
                 .filter(attempt -> attempt.relaying != null)
                 .max(Comparator.comparingLong(attempt -> attempt.entry.sizeBytes()))
                 .map(largest -> Objects.requireNonNull(largest.relaying)
-                        .review(peer, largest.file().partial().length()))
+                        .review(peer, largest.file().partial().length(), last))
                 .orElse(null);
     }
 

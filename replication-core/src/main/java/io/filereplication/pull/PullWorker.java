@@ -109,13 +109,18 @@ final class PullWorker {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<Result> others = new ArrayDeque<>();
         for (Item item : items) {
+            if (routes != null && !item.occasion().isCatchingUp()) {
+                routes.chain().pulls(item.entry(), item.queuedAtNanos());
+            }
+        }
+        for (Item item : items) {
             boolean isCatchingUp = item.occasion().isCatchingUp();
             List<NodeId> candidates = new ArrayList<>(attempts.isEmpty() ? ofFirst : candidates(item.entry()));
             if (borrowed != null && isCatchingUp && candidates.remove(borrowed)) {
                 candidates.add(0, borrowed);
             }
             boolean isRelayed =
-                    routes != null && !isCatchingUp && routes.chain().beginsRelayed(item.entry());
+                    routes != null && !isCatchingUp && routes.chain().isRelayed(item.entry(), item.queuedAtNanos());
             PullAttempt attempt = new PullAttempt(parts, item, candidates, isRelayed);
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.get(0).peer())) {

@@ -33,7 +33,9 @@ final class Relaying {
 
     private List<NodeId> relays = List.of();
     private Set<NodeId> passedOver = Set.of();
-    private long begunNanos;
+    /** When a relay first lacked the file; null before. The start of the fetch would not do, because its other files may take long. */
+    private @Nullable Long lackedNanos;
+
     private Duration pause = Duration.ZERO;
     private Races.@Nullable Leg leg;
     private int legs;
@@ -75,7 +77,10 @@ final class Relaying {
         if (!isRelay(peer)) {
             return false;
         }
-        if (scheduler.nanoTime() - begunNanos >= chain.grace(peer, begunNanos).toNanos()) {
+        if (lackedNanos == null) {
+            lackedNanos = scheduler.nanoTime();
+        }
+        if (scheduler.nanoTime() - lackedNanos >= chain.grace(peer, lackedNanos).toNanos()) {
             if (peer.equals(relays.get(0))) {
                 chain.didNotBegin(peer);
             }
@@ -90,16 +95,13 @@ final class Relaying {
         scheduler.sleep(pause);
     }
 
-    /** Begins to review a fetch from {@code source}. Close the result when the fetch has ended. */
-    Review review(NodeId source, long position) {
-        return new Review(races.begin(entry, source, position, legs));
+    /** Begins to review a fetch from {@code source} that ends with the file {@code last}. Close the result when the fetch has ended. */
+    Review review(NodeId source, long position, FileEntry last) {
+        return new Review(races.begin(entry, last, source, position, legs));
     }
 
     /** Records that the attempt takes part in the fetch of {@code review}. */
     Races.Leg join(Review review) {
-        if (leg == null) {
-            begunNanos = scheduler.nanoTime();
-        }
         leg = review.leg;
         return review.leg;
     }

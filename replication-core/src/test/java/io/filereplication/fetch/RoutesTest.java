@@ -90,9 +90,11 @@ final class RoutesTest {
     @Test
     void aRelayThatSendsOtherFilesGetsMoreTimeUpToALimit() {
         long begun = time.nanoTime();
-        Leg other = routes.races().begin(file, id("n4"), 0, 0);
-        time.advance(Duration.ofSeconds(3));
-        other.received(MIB);
+        Leg other = begin(file, id("n4"), 0, 0);
+        for (int chunk = 0; chunk < 30; chunk++) {
+            time.advance(Duration.ofMillis(100));
+            other.received(MIB);
+        }
         assertThat(routes.chain().grace(id("n4"), begun)).hasSeconds(4);
 
         time.advance(Duration.ofSeconds(30));
@@ -101,24 +103,68 @@ final class RoutesTest {
     }
 
     @Test
-    void aFewSmallFilesTakeTheChainOnlyBehindABatchOfTheirOrigin() {
-        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB + 1))).isTrue();
-        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB))).isFalse();
-
-        assertThat(routes.chain().beginsRelayed(putBy("n1", MIB))).isTrue();
-        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isTrue();
-        assertThat(routes.chain().beginsRelayed(putBy("n2", 10))).isFalse();
+    void aRelayWhoseChunksTakeLongGetsMoreTime() {
+        Leg other = begin(file, id("n4"), 0, 0);
         time.advance(Duration.ofSeconds(2));
-        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isFalse();
+        other.received(MIB);
+
+        assertThat(routes.chain().grace(id("n4"), time.nanoTime())).hasSeconds(6);
+    }
+
+    @Test
+    void smallFilesThatWereQueuedDuringABatchFollowItHoweverLongTheyWait() {
+        FileEntry small = putBy("n1", 10);
+        long queued = time.nanoTime();
+        time.advance(Duration.ofSeconds(5));
+        assertThat(routes.chain().isRelayed(small, queued)).isFalse();
 
         routes.chain().relaysBatch(id("n1"));
-        assertThat(routes.chain().beginsRelayed(putBy("n1", 10))).isTrue();
+        time.advance(Duration.ofSeconds(5));
+        assertThat(routes.chain().isRelayed(small, queued)).isTrue();
+    }
+
+    @Test
+    void aRivalIsAheadOfABatchOnlyIfItHasTheLastFile() {
+        FileEntry largest = putBy("n1", MIB);
+        FileEntry last = putBy("n1", 100);
+        Leg leg = routes.races().begin(largest, last, id("n4"), 0, 0);
+        leg.received(100);
+
+        assertThat(review(leg, 2 * MIB))
+                .containsExactly(new Probe(id("n3"), last, 100, 0), new Probe(id("n3"), largest, 0, MIB));
+    }
+
+    @Test
+    void aReviewThatARaceHasDelayedDoesNotMakeTheRelayLookSlowerAfterwards() {
+        Leg leg = begin(file, id("n4"), 0, 0);
+        leg.received(MIB);
+        assertThat(review(leg, 2 * MIB)).isNotEmpty();
+        time.advance(Duration.ofSeconds(1));
+        leg.received(2 * MIB);
+        assertThat(review(leg, 0)).isEmpty();
+
+        assertThat(review(leg, 0)).isEmpty();
+    }
+
+    @Test
+    void aFewSmallFilesTakeTheChainOnlyBehindABatchOfTheirOrigin() {
+        assertThat(isRelayed(putBy("n1", MIB + 1))).isTrue();
+        assertThat(isRelayed(putBy("n1", MIB))).isFalse();
+
+        assertThat(isRelayed(putBy("n1", MIB))).isTrue();
+        assertThat(isRelayed(putBy("n1", 10))).isTrue();
+        assertThat(isRelayed(putBy("n2", 10))).isFalse();
+        time.advance(Duration.ofSeconds(2));
+        assertThat(isRelayed(putBy("n1", 10))).isFalse();
+
+        routes.chain().relaysBatch(id("n1"));
+        assertThat(isRelayed(putBy("n1", 10))).isTrue();
     }
 
     @Test
     void aRelayThatLosesARaceIsPassedOverByAllItsTransfers() {
         Leg leg = withoutFirstChunk("n4");
-        Leg other = routes.races().begin(file, id("n4"), 0, 0);
+        Leg other = begin(file, id("n4"), 0, 0);
 
         assertThat(review(leg, 0))
                 .containsExactly(
@@ -132,20 +178,20 @@ final class RoutesTest {
     @Test
     void aRaceForATinyFileUsesTheLargestFileThatTheRelayHasSent() {
         FileEntry tiny = putBy("n1", 100);
-        assertThat(review(routes.races().begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
+        assertThat(review(begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
         FileEntry larger = putBy("n1", MIB);
-        Leg earlier = routes.races().begin(larger, id("n4"), 0, 0);
+        Leg earlier = begin(larger, id("n4"), 0, 0);
         earlier.received(MIB);
         earlier.end();
 
-        Leg leg = routes.races().begin(tiny, id("n4"), 0, 0);
+        Leg leg = begin(tiny, id("n4"), 0, 0);
         assertThat(review(leg, 0)).hasSize(5).endsWith(new Probe(id("n3"), larger, 0, MIB));
         assertThat(leg.hasBetterSource()).isTrue();
     }
 
     @Test
     void aRelayThatKeepsUpStaysAndIsRacedLessOften() {
-        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
+        Leg leg = begin(file, id("n4"), 0, 0);
         List<Integer> races = new ArrayList<>();
         for (int second = 1; second <= 50; second++) {
             leg.received(10 * MIB);
@@ -160,7 +206,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatStallsIsRacedAtTheNextReview() {
-        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
+        Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(10 * MIB);
         review(leg, 2 * MIB);
 
@@ -170,13 +216,13 @@ final class RoutesTest {
 
     @Test
     void aRelayThatHasBecomeSlowBetweenTwoFilesIsRacedAtTheNextReview() {
-        Leg earlier = routes.races().begin(file, id("n4"), 0, 0);
+        Leg earlier = begin(file, id("n4"), 0, 0);
         earlier.received(10 * MIB);
         review(earlier, 2 * MIB);
         earlier.end();
         time.advance(Duration.ofSeconds(1));
 
-        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
+        Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(MIB);
         review(leg, 0);
         assertThat(leg.hasBetterSource()).isTrue();
@@ -184,7 +230,7 @@ final class RoutesTest {
 
     @Test
     void theLastChunkOfALargeFileIsRacedOnlyIfItsRelayStalls() {
-        Leg leg = routes.races().begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
+        Leg leg = begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
         leg.received(10 * MIB);
         assertThat(review(leg, 0)).isEmpty();
 
@@ -194,7 +240,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatSlowsDownLateInABatchIsRaced() {
-        Leg leg = routes.races().begin(putBy("n1", MIB), id("n4"), 0, 0);
+        Leg leg = begin(putBy("n1", MIB), id("n4"), 0, 0);
         leg.received(5 * MIB);
 
         review(leg, 0);
@@ -214,12 +260,12 @@ final class RoutesTest {
     void theBytesOfEarlierShortLegsShowThatARelayIsLimitedByProcessors() {
         assertThat(List.of(shortLeg(150 * MIB), shortLeg(150 * MIB))).containsExactly(1_000L, 600L);
 
-        assertThat(routes.races().begin(file, id("n4"), 0, 0).review()).isNull();
+        assertThat(begin(file, id("n4"), 0, 0).review()).isNull();
     }
 
     /** Runs a leg of 400 ms, and returns the milliseconds from its beginning until its first review was due. */
     private long shortLeg(long bytes) {
-        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
+        Leg leg = begin(file, id("n4"), 0, 0);
         long dueMillis = leg.untilFirstReview().toMillis();
         time.advance(Duration.ofMillis(400));
         leg.received(bytes);
@@ -229,7 +275,7 @@ final class RoutesTest {
 
     @Test
     void aRelayThatIsLimitedByProcessorsIsNotRaced() {
-        Leg leg = routes.races().begin(file, id("n4"), 0, 0);
+        Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
 
         assertThat(review(leg, 0)).isEmpty();
@@ -253,7 +299,7 @@ final class RoutesTest {
     @Test
     void aTransferReturnsToANearerRelayThatHasCaughtUp() {
         review(withoutFirstChunk("n4"), 0);
-        Leg leg = routes.races().begin(file, id("n3"), 19 * MIB, 1);
+        Leg leg = begin(file, id("n3"), 19 * MIB, 1);
         leg.received(MIB);
         assertThat(review(leg, 2 * MIB)).noneMatch(probe -> probe.peer().equals(id("n4")));
 
@@ -300,7 +346,7 @@ final class RoutesTest {
 
     /** Returns a leg whose relay has used up the time for its first chunk. */
     private Leg withoutFirstChunk(String relay) {
-        Leg leg = routes.races().begin(file, id(relay), 0, 0);
+        Leg leg = begin(file, id(relay), 0, 0);
         Probe withoutRace = new Probe(id("n3"), file, 4 * MIB, 0);
         assertThat(review(leg, 0)).containsExactly(withoutRace);
         assertThat(review(leg, 0)).containsExactly(withoutRace);
@@ -317,6 +363,16 @@ final class RoutesTest {
             leg.received(probe.length() == 0 ? 0 : bytes);
         }
         return probes;
+    }
+
+    private Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
+        return routes.races().begin(entry, entry, source, position, earlierLegs);
+    }
+
+    /** Pulls a file that is queued now. */
+    private boolean isRelayed(FileEntry entry) {
+        routes.chain().pulls(entry, time.nanoTime());
+        return routes.chain().isRelayed(entry, time.nanoTime());
     }
 
     private Routes routesOf(String self) {

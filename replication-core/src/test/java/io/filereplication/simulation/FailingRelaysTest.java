@@ -52,6 +52,31 @@ final class FailingRelaysTest {
                 .isBetween(1.0, 1.6);
     }
 
+    /** The members pull registered files, and a worker needs longer for its batch than any timer of a fast link waits. */
+    @Test
+    void aTreeWithOneCopyTakesTheChainBehindSlowLinks() {
+        Spread.Plan plan = new Spread.Plan(1, 4, 4, 100, 16_000_000, 1_250_000, false, null);
+
+        Spread.Outcome outcome = run(plan);
+
+        assertThat(outcome.violations()).isEmpty();
+        assertThat(outcome.originCopies()).isBetween(1.0, 1.8);
+        assertThat(outcome.everywhere() / plan.limitSeconds()).isLessThan(2);
+    }
+
+    @Test
+    void newFilesBeyondTheSizeOfTheQueueTakeTheChain() {
+        Spread.Plan plan = new Spread.Plan(1, 4, 4, 100, 16_000_000, 5_000_000, false, null);
+
+        try (CarrierPool pool = new CarrierPool("relays")) {
+            Spread.Outcome outcome = Spread.run(plan, settings -> settings.queueSize(4), pool, Trace.silent());
+
+            assertThat(outcome.violations()).isEmpty();
+            assertThat(outcome.originCopies()).isBetween(1.0, 1.5);
+            assertThat(outcome.everywhere() / plan.limitSeconds()).isLessThan(2);
+        }
+    }
+
     @Test
     void aSlowLinkIsNoSilence() {
         Spread.Plan plan = new Spread.Plan(1, 3, 3, 1, 20_000_000, 750_000, true, null);
