@@ -81,7 +81,7 @@ class RatisArchitectureTest {
                 .that()
                 .resideInAPackage(ROOT + ".cli")
                 .should()
-                .haveNameMatching(".*\\.(Main|Completion|ClassArchive|package-info)(\\$.*)?")
+                .haveNameMatching(".*\\.(Main|Completion|ClassArchive|S3Training|package-info)(\\$.*)?")
                 .check(CLASSES);
     }
 
