@@ -4,14 +4,24 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.Commands.Result;
+import io.filereplication.cluster.Jvm;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.FutureTask;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
@@ -123,41 +133,38 @@ class MixedClusterIT {
                 start(node, released);
             }
             running.awaitWell("n1");
-            AtomicBoolean isOver = new AtomicBoolean();
-            Map<String, Boolean> acknowledged = new ConcurrentHashMap<>();
-            FutureTask<Void> load = new FutureTask<>(() -> {
-                writeUntil(isOver, acknowledged);
-                return null;
-            });
-            new Thread(load, "load").start();
-            try {
+            Load load = new Load();
+            try (load) {
                 for (Path next : List.of(present, released)) {
                     for (String node : NODES) {
                         running.stop(node);
-                        int before = acknowledged.size();
-                        running.await("a write succeeds without " + node, () -> acknowledged.size() > before);
+                        load.awaitWritesOn(
+                                NODES.stream().filter(id -> !id.equals(node)).toList());
                         start(node, next);
                         running.awaitWell(node);
+                        load.awaitWritesOn(NODES);
                     }
                 }
-            } finally {
-                isOver.set(true);
             }
 
-            load.get(3, TimeUnit.MINUTES);
-            assertThat(acknowledged).containsValues(true, false);
+            assertThat(load.deleted).isNotEmpty();
             for (String node : NODES) {
                 running.awaitWell(node);
                 running.on(node, "catch-up").succeeds();
-                String listing = listing(node);
-                acknowledged.forEach((path, exists) -> {
-                    assertThat(listing.contains('"' + path + '"'))
-                            .as(path + " is listed on " + node)
-                            .isEqualTo(exists);
-                    if (exists) {
-                        assertThat(running.published(node, path)).hasContent(path);
-                    }
-                });
+                Set<String> listed = running.on(node, "ls", "--json").succeeds().json().stream()
+                        .map(file -> file.get("path").getStringValue())
+                        .collect(Collectors.toSet());
+                assertThat(listed)
+                        .as(node)
+                        .containsAll(load.sources.keySet())
+                        .doesNotContainAnyElementsOf(load.deleted);
+                for (Map.Entry<String, Path> file : load.sources.entrySet()) {
+                    assertThat(Files.mismatch(running.published(node, file.getKey()), file.getValue()))
+                            .as("the first wrong byte of %s on %s", file.getKey(), node)
+                            .isEqualTo(-1);
+                }
+                load.deleted.forEach(
+                        path -> assertThat(running.published(node, path)).doesNotExist());
                 running.on(node, "verify").succeeds();
             }
         }
@@ -255,18 +262,99 @@ class MixedClusterIT {
     }
 
     /**
-     * Puts one file after the other on any node that runs, and deletes every other one again. Records for each path whose last
-     * write was acknowledged if the file must exist.
+     * Writes through all nodes until it is closed, and records the acknowledged writes. Each node has several writers of small files, so that
+     * it combines their puts and deletes. One more writer pipes large files to one node after another, which forwards them while they arrive.
      */
-    private void writeUntil(AtomicBoolean isOver, Map<String, Boolean> acknowledged) throws Exception {
-        for (int i = 0; !isOver.get(); i++) {
-            String node = NODES.get(i % NODES.size());
-            String path = "load/" + i;
-            String source = commands.file("load-" + i, path).toString();
-            boolean stays = acknowledged.size() % 2 == 0;
-            if (commands.on(node, "put", source, path).code() == 0
-                    && (stays || commands.on(node, "rm", path).code() == 0)) {
-                acknowledged.put(path, stays);
+    private final class Load implements AutoCloseable {
+        private static final int WRITERS_PER_NODE = 4;
+        private static final int STREAMED_BYTES = 5_000_000;
+
+        /** The source of each path that must exist. */
+        final Map<String, Path> sources = new ConcurrentHashMap<>();
+
+        final Set<String> deleted = ConcurrentHashMap.newKeySet();
+
+        /** The kinds of writes that have succeeded since the last wait began, such as {@code rm n1}. */
+        private final Set<String> succeeded = ConcurrentHashMap.newKeySet();
+
+        private final AtomicInteger files = new AtomicInteger();
+        private final ExecutorService threads = Executors.newCachedThreadPool();
+        private volatile boolean isOver;
+        private final Future<Void> rounds = threads.submit(this::writeRounds);
+
+        /** A round ends with its slowest write. Writers that never wait would leave a starting node no processor time. */
+        private Void writeRounds() throws InterruptedException, ExecutionException {
+            for (int round = 0; !isOver; round++) {
+                String origin = NODES.get(round % NODES.size());
+                List<Callable<Void>> writes = new ArrayList<>();
+                writes.add(() -> {
+                    putStream(origin);
+                    return null;
+                });
+                for (int i = 0; i < WRITERS_PER_NODE * NODES.size(); i++) {
+                    String node = NODES.get(i % NODES.size());
+                    writes.add(() -> {
+                        putSmall(node, false);
+                        putSmall(node, true);
+                        return null;
+                    });
+                }
+                for (Future<Void> write : threads.invokeAll(writes)) {
+                    write.get();
+                }
+            }
+            return null;
+        }
+
+        private void putSmall(String node, boolean stays) throws Exception {
+            String path = "small-" + files.incrementAndGet();
+            Path source = commands.file(path, path);
+            if (commands.on(node, "put", source.toString(), path).code() != 0) {
+                return;
+            }
+            if (stays) {
+                sources.put(path, source);
+                succeeded.add("put " + node);
+            } else if (commands.on(node, "rm", path).code() == 0) {
+                deleted.add(path);
+                succeeded.add("rm " + node);
+            }
+        }
+
+        private void putStream(String node) throws Exception {
+            int number = files.incrementAndGet();
+            String path = "streamed-" + number;
+            byte[] content = new byte[STREAMED_BYTES];
+            new SplittableRandom(number).nextBytes(content);
+            Path source = Files.write(home.resolve(path), content);
+            List<String> pipe = new ArrayList<>(List.of("sh", "-c", "cat \"$0\" | \"$@\"", source.toString()));
+            pipe.addAll(commands.command(
+                    List.of("put", "-", path, "--dir", commands.directory(node).toString())));
+            if (commands.run(Map.of("JDK_JAVA_OPTIONS", Jvm.OPTIONS, "LC_ALL", "C.UTF-8"), pipe)
+                            .code()
+                    == 0) {
+                sources.put(path, source);
+                succeeded.add("stream " + node);
+            }
+        }
+
+        /** Waits until each of these nodes has acknowledged one more write of each kind. */
+        void awaitWritesOn(List<String> nodes) {
+            succeeded.clear();
+            for (String node : nodes) {
+                for (String kind : List.of("put ", "rm ", "stream ")) {
+                    commands.await(kind + "succeeds on " + node, () -> succeeded.contains(kind + node));
+                }
+            }
+        }
+
+        @Override
+        public void close() throws ExecutionException, InterruptedException, TimeoutException {
+            isOver = true;
+            try {
+                rounds.get(3, TimeUnit.MINUTES);
+            } finally {
+                threads.shutdownNow();
             }
         }
     }
