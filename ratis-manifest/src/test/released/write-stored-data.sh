@@ -3,7 +3,8 @@
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
-# and an unfinished multipart upload, a backup, and a backup of a prefix. Needs gcc and curl.
+# and an unfinished multipart upload, a backup, a backup of a prefix, a trash, and a put from a stream that was being forwarded.
+# Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -158,18 +159,32 @@ fr backup backups --prefix many/ --dir n1 > /dev/null
 fr ls --json --dir n1 > registered.json
 fr restore --list --json --dir n1 > deleted.json
 fr restore --list=replaced.txt --replace --json --dir n1 > replaced.json
-end KILL n1
+
+# n1 and n2 lose their power while a client still sends, and n2 has prefetched a part.
+large 'a forwarded file' 3500000
+mkfifo stream
+fr put - forwarded.bin --dir n1 < stream > /dev/null 2>&1 &
+putting=$!
+exec 3> stream
+cat large >&3
+has_prefetch() { [ -n "$(find n2/files/.filereplication/partial -size +1000k)" ]; }
+until_true has_prefetch
 end KILL n2
+end KILL n1
+exec 3>&-
+wait $putting && exit 1
 
 for node in n1 n2 n3; do
     rm -f $node/control.socket
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
-    [ "$(find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l)" = 2 ]
+    [ "$(find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l)" -ge 2 ] # a third one stays until the next log entry
     [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
     [ -z "$(find $node/raft -name 'log_1-*')" ] # so the snapshots are needed
 done
 [ -n "$(find n2 -name 'foreign-*')" ]
+[ -n "$(find n2/files -path '*/trash/*/list')" ]
+has_prefetch
 [ -n "$(find n3/raft -name node-id)" ]
 grep -q deleted/large deleted.json
 grep -q deleted/small deleted.json

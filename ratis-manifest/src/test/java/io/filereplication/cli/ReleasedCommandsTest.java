@@ -122,6 +122,7 @@ class ReleasedCommandsTest {
                 json("member enable-format");
                 assertThat(other.http()).isNotNull();
                 aTransfer();
+                assertThat(json("rm", "large")).as("the trash is too small").anyMatch(line -> line.has("undoable"));
             }
             Files.delete(home.resolve("n1/files/a/c.txt"));
             json("verify", "--wait", "0");
@@ -200,6 +201,8 @@ class ReleasedCommandsTest {
                         home.resolve("secret").toString(),
                         FileReplicationConfigKeys.Bandwidth.IN_KEY,
                         "64KB",
+                        "file.replication.trash.size",
+                        "1MB",
                         NodeKeys.HTTP,
                         "127.0.0.1:" + FreePorts.next())));
     }
@@ -237,8 +240,9 @@ class ReleasedCommandsTest {
     private void note(String from, String name, JsonElement value) {
         if (value.isJsonObject()) {
             fields.add((from + name + " object").replace(":  ", ": "));
-            value.getAsJsonObject()
-                    .entrySet()
+            // The names of a problem's facts depend on which problems the node has at that moment.
+            value.getAsJsonObject().entrySet().stream()
+                    .filter(each -> !name.endsWith(".facts"))
                     .forEach(each ->
                             note(from, name.isEmpty() ? each.getKey() : name + "." + each.getKey(), each.getValue()));
         } else if (value.isJsonArray()) {

@@ -110,6 +110,10 @@ class StoredDataTest {
                         .singleElement()
                         .satisfies(file -> assertThat(file).hasContent("somebody else wrote this"));
             }
+            await("the prefetch of a put that never ended is deleted")
+                    .atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(home.resolve("n2/files/.filereplication/partial"))
+                            .isEmptyDirectory());
             assertThat(statistic("n3", "resumed_bytes"))
                     .as("the half received file continues")
                     .isPositive();
