@@ -14,6 +14,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
+import io.filereplication.wire.Protocol;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.channels.Channels;
@@ -376,6 +377,17 @@ final class CombinerTest {
         assertThat(node.requests).containsExactly(128, 128);
         assertThat(commit(change)).isCompleted();
         assertThat(node.requests).containsExactly(128, 128, 44);
+    }
+
+    @Test
+    void aChangeOfTwoLargeFilesDoesNotWaitBehindATree() {
+        List<Boolean> seen = new ArrayList<>();
+        node.whileHolding = () -> {
+            FileChange change = add(node.files.change(), "large", "x".repeat(Protocol.MAX_RESPONSE_BYTES));
+            seen.add(commit(add(change, "second", "x")).isDone());
+        };
+        largeChange().close();
+        assertThat(seen).containsExactly(true);
     }
 
     @Test
