@@ -196,6 +196,11 @@ public final class Chain {
         link.sentNanos = now;
     }
 
+    /** Records how long a prefetch has waited for a chunk of {@code source}. After its pull has taken over, a relay lacks the file until its next chunk. */
+    public synchronized void prefetched(NodeId source, long waitedNanos) {
+        links.of(source).grace.waited(waitedNanos, ticker.nanoTime());
+    }
+
     /** The time at which {@code source} last sent bytes of a relayed file. */
     synchronized long sentNanos(NodeId source) {
         return links.of(source).sentNanos;

@@ -203,6 +203,7 @@ final class Prefetches {
         /** The relays that never began, for example because of their filter. */
         final Set<NodeId> withoutPrefetch = new HashSet<>();
 
+        long waitsSinceNanos;
         boolean lacksSpace;
         volatile long receivedBytes;
         /** True if the bytes were deleted after a failure. */
@@ -291,10 +292,13 @@ final class Prefetches {
                 arrival = file.partial().relay(later -> chain.feeds(later, upload.originNodeId()));
             }
             ResumableFile target = file;
+            waitsSinceNanos = parts.nanoTime();
             return target.item(
                     bytes -> {
                         target.announceTo(Objects.requireNonNull(arrival));
                         receivedBytes = target.position();
+                        chain.prefetched(peer, parts.nanoTime() - waitsSinceNanos);
+                        waitsSinceNanos = parts.nanoTime();
                         parts.counters().bytesFrom(peer, bytes);
                         lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !leavesSpace();
                     },

@@ -3,6 +3,7 @@ package io.filereplication.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
@@ -20,6 +21,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
@@ -43,6 +45,7 @@ final class ForwardingTest {
     /** The peers that got a request for the bytes of an upload. */
     private final Set<NodeId> askedForUploads = new HashSet<>();
 
+    private BiConsumer<SimulatedNode, FetchItem> beforeFetch = (node, item) -> {};
     private int runningFetches;
     private Kernel kernel;
     private World world;
@@ -76,6 +79,20 @@ final class ForwardingTest {
             awaitEverywhere(PATH);
 
             assertThat(sent(1)).isLessThan(SIZE + RACE_BYTES);
+        });
+    }
+
+    /** The client ends when the members have half of the file, and a chunk takes longer than the grace of a relay on a fast link. */
+    @Test
+    void aTakeoverBehindSlowLinksLeavesTheChainIntact() {
+        run(3, () -> {
+            int rate = 750_000;
+            world.nodes().forEach(node -> world.network().links().limit(node.id(), rate));
+
+            life(1).stream(PATH, content(3 * SIZE), 1, sent -> pause(SECOND / 5));
+            awaitEverywhere(PATH);
+
+            assertThat(sent(1)).isLessThan(3L * SIZE + 4L * CHUNK);
         });
     }
 
@@ -240,7 +257,15 @@ final class ForwardingTest {
     }
 
     @Test
-    void anotherPutOfThePathDropsThePrefetchedBytes() {
+    void anotherPutOfThePathDropsThePrefetchedBytesAndNeverRelaysThem() {
+        List<Long> relayedBytes = new ArrayList<>();
+        beforeFetch = (node, item) -> {
+            FileEntry entry = item.entry();
+            if (node.number() == 2 && entry.sizeBytes() == SIZE && item.offset() > 0) {
+                Arrival arrival = life(2).files().arrival(PATH, entry.sha256(), SIZE);
+                relayedBytes.add(Objects.requireNonNull(arrival).verifiedBytes());
+            }
+        };
         run(3, () -> {
             byte[] streamed = content(SIZE);
             put(PATH, streamed, atByte(SIZE / 2, () -> {
@@ -249,6 +274,7 @@ final class ForwardingTest {
             }));
 
             assertThat(world.log().head().entries().get(PATH).sha256()).isEqualTo(Book.digestOf(streamed));
+            assertThat(relayedBytes).containsOnly(0L);
         });
     }
 
@@ -426,6 +452,7 @@ final class ForwardingTest {
                     if (items.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE) {
                         askedForUploads.add(peer);
                     }
+                    beforeFetch.accept(node, items.get(0));
                     runningFetches++;
                     try {
                         return super.fetch(peer, items);
