@@ -9,8 +9,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
-/** The processes of one S3 store, with their directory. {@link #close} ends the processes, and deletes the directory. */
+/** The processes of one S3 store, with their directory. {@link #close} ends the processes, and deletes their large files. */
 final class S3Servers implements AutoCloseable {
     static final String BUCKET = "/bench";
 
@@ -23,6 +24,7 @@ final class S3Servers implements AutoCloseable {
 
     private static final int FLUSH_COLUMN = 15;
     private static final int SHOWN_LOG_CHARS = 2_000;
+    private static final int MAX_KEPT_BYTES = 512 << 10;
 
     final Path home;
     private final Workspace workspace;
@@ -149,10 +151,15 @@ final class S3Servers implements AutoCloseable {
         return text.toString();
     }
 
+    /** Small files stay until the workspace closes. Ext4 creates files slowly after many deletes, which would slow the next store. */
     @Override
     public void close() throws IOException {
         processes.forEach(Process::destroyForcibly);
         processes.forEach(process -> process.onExit().join());
-        Workspace.delete(home);
+        try (Stream<Path> large = Files.find(home, Integer.MAX_VALUE, (path, file) -> file.size() > MAX_KEPT_BYTES)) {
+            for (Path file : large.filter(Files::isRegularFile).toList()) {
+                Files.delete(file);
+            }
+        }
     }
 }
