@@ -15,7 +15,10 @@ import io.filereplication.disk.SpaceReservations;
 import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.KeptFiles.Sharing;
 import io.filereplication.store.Recipe.Part;
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.Iterator;
@@ -56,6 +59,11 @@ final class Reuse {
     private static final int MAX_EQUAL_FILES = 10_000;
 
     private static final int MAX_RECIPES = 1_024;
+
+    /** A concatenation that is not registered yet waits this long for its parts. */
+    static final Duration PARTS_TIMEOUT = Duration.ofSeconds(5);
+
+    private static final Duration PARTS_POLL = Duration.ofMillis(20);
 
     private final StoreParts parts;
     private final Disk disk;
@@ -234,7 +242,7 @@ final class Reuse {
             kept.release(linked);
             return true;
         }
-        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, takeRecipe(entry)));
+        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry)));
     }
 
     /** Hashes and keeps a file that has lost its path. The result is in use until it is released; null if no intact copy is left. */
@@ -616,6 +624,34 @@ final class Reuse {
                     recipes.remove(recipes.keySet().iterator().next());
                 }
             }
+        }
+    }
+
+    /**
+     * Takes the recipe of {@code entry}, and waits for its parts. The members at the end of a chain get the last part after the origin has begun to
+     * join the parts. The wait ends with the commit, because that usually deletes them.
+     */
+    private List<Part> awaitParts(FileEntry entry) throws StorageException {
+        List<Part> list = takeRecipe(entry);
+        Scheduler scheduler = parts.host().scheduler();
+        Deadline deadline = new Deadline(scheduler, PARTS_TIMEOUT);
+        try {
+            for (Part part : list) {
+                while (part.sizeBytes() > 0 && !isHere(part)) {
+                    FileEntry registered = parts.manifest().get(entry.path());
+                    if (deadline.isOver() || (registered != null && registered.hasContentOf(entry))) {
+                        return List.of();
+                    }
+                    scheduler.sleep(PARTS_POLL);
+                }
+            }
+            return list;
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new StorageException(
+                    StorageException.Kind.INTERRUPTED,
+                    "The wait for the parts of " + entry.path() + " was interrupted",
+                    e);
         }
     }
 

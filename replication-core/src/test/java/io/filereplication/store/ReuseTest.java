@@ -4,6 +4,7 @@ import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.DeletedFile;
@@ -592,8 +593,12 @@ final class ReuseTest {
                 .put(small)
                 .put(LARGE)
                 .array();
+        return holdRecipe(all, A, part, A);
+    }
+
+    private FileEntry holdRecipe(byte[] all, FileEntry... parts) throws StorageException {
         FileEntry target = entry("all", all, 3);
-        byte[] recipe = Recipe.of(List.of(A, part, A)).array();
+        byte[] recipe = Recipe.of(List.of(parts)).array();
         FileEntry held = entry(Recipe.pathFor(target.path()).value(), recipe, 0);
         store.keep(List.of(StoreFixture.receive(store, held, recipe)));
         assertThat(hold(held)).isTrue();
@@ -621,6 +626,39 @@ final class ReuseTest {
         }
 
         assertThat(receive(target)).isFalse();
+    }
+
+    @Test
+    void aFileWaitsForAPartThatIsStillOnItsWay() throws Exception {
+        FileEntry last = entry("last", OTHER, 2);
+        FileEntry target = holdRecipe(largeAndOther(), A, last);
+        fixture.scheduler.whileAsleep(pause -> {
+            fixture.scheduler.skip(pause);
+            assertThatNoException().isThrownBy(() -> store.keep(List.of(StoreFixture.receive(store, last, OTHER))));
+        });
+
+        assertThat(receive(target)).isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void theWaitForAPartEndsWithTheCommitOrItsTimeout(boolean isCommitted) throws Exception {
+        FileEntry target = holdRecipe(largeAndOther(), A, entry("last", OTHER, 2));
+        if (isCommitted) {
+            register(target);
+        }
+        long begun = fixture.scheduler.nanoTime();
+
+        assertThat(receive(target)).isFalse();
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun))
+                .isEqualTo(isCommitted ? Duration.ZERO : Reuse.PARTS_TIMEOUT);
+    }
+
+    private static byte[] largeAndOther() {
+        return ByteBuffer.allocate(LARGE.length + OTHER.length)
+                .put(LARGE)
+                .put(OTHER)
+                .array();
     }
 
     @Test
