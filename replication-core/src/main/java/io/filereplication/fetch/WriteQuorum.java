@@ -52,6 +52,8 @@ public final class WriteQuorum {
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(10), Duration.ofSeconds(1));
     /** A member fetches only a few files at a time, so these can be polled often. */
     private static final Backoff WHILE_FETCHING = new Backoff(Duration.ofMillis(10), Duration.ofMillis(100));
+    /** The pause between such polls is at most this fraction of the time that the put has waited. */
+    private static final int POLL_SHARE = 8;
     /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
     /** After a member has begun to fetch a file this often without a new byte, its progress on other files no longer keeps the put waiting. */
@@ -636,7 +638,7 @@ public final class WriteQuorum {
                     }
                     again(
                             request,
-                            WHILE_FETCHING,
+                            whileFetching(wanted.need),
                             "it has " + response.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
                 }
                 case BUSY -> {
@@ -665,6 +667,15 @@ public final class WriteQuorum {
         } else {
             failIfHopeless(wanted);
         }
+    }
+
+    /** A forwarded put lacks only its last chunk. Pauses that double would add half of that chunk's time. */
+    private Backoff whileFetching(Need need) {
+        long shareNanos = (scheduler.nanoTime() - need.begunNanos) / POLL_SHARE;
+        long maxNanos = Math.min(shareNanos, WHILE_FETCHING.max().toNanos());
+        return new Backoff(
+                WHILE_FETCHING.first(),
+                Duration.ofNanos(Math.max(maxNanos, WHILE_FETCHING.first().toNanos())));
     }
 
     private void failed(HoldRequest request, String why) {

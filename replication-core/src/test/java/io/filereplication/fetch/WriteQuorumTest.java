@@ -108,6 +108,18 @@ class WriteQuorumTest {
     }
 
     @Test
+    void theEndOfAShortFetchIsNoticedWithinAnEighthOfItsTime() {
+        says.put(B, () -> HoldAnswer.fetching(1));
+        CompletableFuture<Long> held = put(8 * MIB);
+        time.advance(Duration.ofMillis(160));
+
+        hasRound(B, manifest.round());
+        time.advance(Duration.ofMillis(20));
+
+        assertThat(held).isCompleted();
+    }
+
+    @Test
     void aMajorityOfTheVotersIsEnough() {
         manifest.round(4);
         hasRound(B, 4);
