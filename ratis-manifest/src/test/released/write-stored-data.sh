@@ -177,7 +177,7 @@ wait $putting && exit 1
 for node in n1 n2 n3; do
     rm -f $node/control.socket
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
-    [ "$(find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l)" -ge 2 ] # a third one stays until the next log entry
+    find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l | grep -qx '[23]' # a third one stays until the next log entry
     [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
     [ -z "$(find $node/raft -name 'log_1-*')" ] # so the snapshots are needed
