@@ -122,13 +122,17 @@ final class LocalFileChange implements FileChange {
             if (ofStream != null) {
                 node.forwarder().forward(file, path, ofStream, () -> isReleased);
             }
-            ByteBuffer buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()));
+            // Allocating a megabyte of direct memory costs more than copying a small file.
+            ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
             for (int read = source.channel().read(buffer);
                     read >= 0;
                     read = source.channel().read(buffer)) {
                 copied += read;
-                if (!buffer.hasRemaining()) {
+                if (!buffer.hasRemaining() && buffer.capacity() < copyBytes(source.sizeHint())) {
+                    buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()))
+                            .put(buffer.flip());
+                } else if (!buffer.hasRemaining()) {
                     file.write(buffer.flip());
                     buffer.clear();
                 }

@@ -1,35 +1,23 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.FileEntry;
-import io.filereplication.StorageException;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Spool;
-import io.filereplication.client.SourceFile;
 import io.filereplication.manifest.Change;
-import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.MessageChannel;
-import io.filereplication.node.control.Offer;
 import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
-import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
-import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
 import io.filereplication.node.control.proto.ControlProtocol.PutProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.io.IOException;
-import java.io.InputStream;
-import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
-import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
@@ -42,6 +30,9 @@ import picocli.CommandLine.Option;
 
 /** Makes one change for a command: collects puts, restores and deletes, offers or uploads the files, and prints the result. */
 public final class Commit {
+    /** Larger parts gain little from overlapping, and would need more space on the node. */
+    private static final long MAX_OVERLAPPING_BYTES = 16 << 20;
+
     @Option(
             names = "--copies",
             paramLabel = "N",
@@ -88,7 +79,15 @@ public final class Commit {
         RequestProto request = takeRequest();
         Queue<List<Operation>> only = new ArrayDeque<>(List.of(operations));
         checkLoss(only::poll, command);
-        return run(request, command, entry -> print(entry, command), finding -> print(finding, command));
+        Submission.Outcome outcome;
+        try (Submission submission = new Submission(command, request, operations);
+                Progress progress = command.output.progress(command.streams)) {
+            submission.commit(progress);
+            outcome = submission.await(progress);
+        } finally {
+            operations.clear();
+        }
+        return outcome.report(entry -> print(entry, command), finding -> print(finding, command));
     }
 
     /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
@@ -106,39 +105,6 @@ public final class Commit {
                 consent.ask("Go on?", command.streams);
             }
         }
-    }
-
-    private int run(
-            RequestProto request, ControlCommand command, Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> found)
-            throws CommandFailure, IOException {
-        Streams streams = command.streams;
-        List<FileEntry> registered = new ArrayList<>();
-        List<FindingProto> findings = new ArrayList<>();
-        DoneProto done;
-        try (ControlClient client = command.node.connect();
-                Progress progress = command.output.progress(streams)) {
-            client.begin(request);
-            sendFiles(client, streams, progress);
-            done = client.finish(reply -> {
-                switch (reply.getReplyCase()) {
-                    case ENTRIES ->
-                        reply.getEntries()
-                                .getEntriesList()
-                                .forEach(entry -> registered.add(ManifestCodec.entry(entry)));
-                    case FINDING -> findings.add(reply.getFinding());
-                    default -> progress.show(reply, streams);
-                }
-            });
-        } finally {
-            operations.clear();
-        }
-        for (FileEntry entry : registered) {
-            entries.accept(entry);
-        }
-        for (FindingProto finding : findings) {
-            found.accept(finding);
-        }
-        return done.getCode();
     }
 
     /** Chooses a command that older nodes reject if they would ignore a part of the change. */
@@ -162,48 +128,6 @@ public final class Commit {
         return request;
     }
 
-    private void sendFiles(ControlClient client, Streams streams, Progress progress)
-            throws CommandFailure, IOException {
-        List<Operation> puts =
-                operations.stream().filter(each -> !each.source().isEmpty()).toList();
-        int offered = 0;
-        for (int i = 0; i < puts.size(); i++) {
-            while (offered < puts.size() && client.mayOffer()) {
-                client.offer(offerOf(puts.get(offered++)));
-            }
-            if (!client.awaitCopied(reply -> progress.show(reply, streams))) {
-                // The file may have been replaced since its offer.
-                OfferProto unused = offerOf(puts.get(i));
-                upload(puts.get(i).source(), client, streams, progress);
-                offered = i + 1;
-            }
-        }
-    }
-
-    private static OfferProto offerOf(Operation operation) throws CommandFailure {
-        String source = operation.source();
-        OfferProto offer =
-                source.equals(Operation.STANDARD_INPUT) ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
-        if (operation.kind() == Operation.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
-            // A pipe would block the command, and a link may lead out of the tree.
-            throw changed(source, "it is gone, or no longer a regular file");
-        }
-        return offer;
-    }
-
-    private static void upload(String source, ControlClient client, Streams streams, Progress progress)
-            throws CommandFailure, IOException {
-        if (source.equals(Operation.STANDARD_INPUT)) {
-            upload(streams.in(), null, client, progress);
-            return;
-        }
-        try (InputStream bytes = Files.newInputStream(Path.of(source))) {
-            upload(bytes, Path.of(source), client, progress);
-        } catch (NoSuchFileException e) {
-            throw changed(source, "it is gone");
-        }
-    }
-
     /** The failure for a source that another program has changed since this command found it. */
     public static CommandFailure changed(String source, String how) {
         return new CommandFailure(
@@ -217,7 +141,10 @@ public final class Commit {
         return runAll(parts, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
-    /** Like {@link #runAll(Parts, ControlCommand)}, but passes the results on. */
+    /**
+     * Like {@link #runAll(Parts, ControlCommand)}, but passes the results on. The node copies the small files of one part while it commits the part
+     * before. No part is committed before the earlier ones have succeeded.
+     */
     public int runAll(
             Parts parts, ControlCommand command, Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> findings)
             throws CommandFailure, IOException {
@@ -230,19 +157,60 @@ public final class Commit {
         int code = ExitCode.OK.number();
         long done = 0;
         Spool.Cursor<List<Operation>> changes = parts.changes();
-        for (List<Operation> one = changes.next(); one != null; one = changes.next()) {
-            for (Operation operation : one) {
-                add(operation);
+        Submission prepared = null;
+        try {
+            for (List<Operation> part = changes.next(); part != null; ) {
+                List<Operation> next = changes.next();
+                Submission.Outcome outcome;
+                try (Submission current = prepared != null ? prepared : begin(part, command);
+                        Progress progress = command.output.progress(command.streams)) {
+                    current.commit(progress);
+                    prepared = next != null && mayOverlap(part) && mayOverlap(next)
+                            ? prepare(next, command, progress)
+                            : null;
+                    outcome = current.await(progress);
+                }
+                int result = outcome.report(entries, findings);
+                code = result == ExitCode.OK.number() ? code : result;
+                done += part.size();
+                part = next;
             }
-            try {
-                int next = run(takeRequest(), command, entries, findings);
-                code = next == ExitCode.OK.number() ? code : next;
-            } catch (CommandFailure e) {
-                throw done == 0 ? e : unfinished(e, done, parts.size());
+        } catch (CommandFailure e) {
+            throw done == 0 ? e : unfinished(e, done, parts.size());
+        } finally {
+            if (prepared != null) {
+                prepared.close();
             }
-            done += one.size();
         }
         return code;
+    }
+
+    private Submission begin(List<Operation> part, ControlCommand command) throws CommandFailure {
+        part.forEach(operation -> change.mergeFrom(operation.request()));
+        return new Submission(command, takeRequest(), part);
+    }
+
+    /** Returns true if the part is small, can be read twice, and depends on no file that another part changes. */
+    private static boolean mayOverlap(List<Operation> part) {
+        return part.stream()
+                        .allMatch(each -> each.kind() == Operation.Kind.PUT_FOUND
+                                && each.request().getPuts(0).getSamePath().isEmpty())
+                && part.stream().mapToLong(Operation::sizeBytes).sum() <= MAX_OVERLAPPING_BYTES;
+    }
+
+    /** Returns null after a failure. The part then begins again in its turn, so that the outcome of the part before is reported first. */
+    private @Nullable Submission prepare(List<Operation> part, ControlCommand command, Progress progress) {
+        Submission submission = null;
+        try {
+            submission = begin(part, command);
+            submission.prepare(progress);
+            return submission;
+        } catch (CommandFailure | IOException e) {
+            if (submission != null) {
+                submission.close();
+            }
+            return null;
+        }
     }
 
     private static CommandFailure unfinished(CommandFailure failure, long done, long files) {
@@ -251,30 +219,6 @@ public final class Commit {
                 done + " of " + files + " files are done, then this happened: " + failure.getMessage()
                         + ". Run the command again for the rest",
                 failure);
-    }
-
-    /** @param source the file that {@code bytes} reads; null for the standard input */
-    private static void upload(InputStream bytes, @Nullable Path source, ControlClient client, Progress progress)
-            throws CommandFailure, IOException {
-        SourceFile before = source == null ? null : SourceFile.stat(source);
-        long sent = 0;
-        byte[] buffer = new byte[MessageChannel.DATA_BYTES];
-        for (int read = bytes.readNBytes(buffer, 0, buffer.length);
-                read > 0;
-                read = bytes.readNBytes(buffer, 0, buffer.length)) {
-            client.upload(ByteString.copyFrom(buffer, 0, read), false);
-            sent += read;
-            progress.show("putting", sent, before == null ? 0 : before.sizeBytes(), true);
-        }
-        if (before != null) {
-            try {
-                before.requireUnchanged(sent);
-            } catch (StorageException e) {
-                // Without the last part of the file, the node drops the change.
-                throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
-            }
-        }
-        client.upload(ByteString.EMPTY, true);
     }
 
     public static void print(FileEntry entry, ControlCommand command) {

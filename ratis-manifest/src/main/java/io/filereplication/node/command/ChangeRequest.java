@@ -8,6 +8,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
+import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
@@ -25,7 +26,6 @@ import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
 import io.filereplication.node.control.proto.ControlProtocol.KeptProto;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
 import io.filereplication.node.control.proto.ControlProtocol.PutProto;
-import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.time.Deadline;
@@ -35,7 +35,6 @@ import java.nio.channels.FileChannel;
 import java.nio.channels.NonWritableChannelException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -172,27 +171,20 @@ final class ChangeRequest {
             throws IOException, StorageException, DisconnectedException, InterruptedException {
         OfferProto offer = conversation.nextUpload().getOffer();
         if (copySame(put, change, toDelete)) {
-            conversation.reply(ReplyProto.newBuilder().setCopied(true).build());
+            conversation.copied(true);
             return true;
         }
         try (FileChannel offered = Offer.open(offer)) {
-            SourceFile source = offered == null ? null : stat(offer);
-            boolean isComplete = true;
-            if (offered != null && source != null) {
-                isComplete = put(put, change, new Watched(offered, conversation));
-                source.requireUnchanged(offered.position());
+            if (offered == null) {
+                conversation.copied(false);
+                return put(put, change, new Uploads(conversation));
             }
-            conversation.reply(ReplyProto.newBuilder().setCopied(source != null).build());
-            return source == null ? put(put, change, new Uploads(conversation)) : isComplete;
-        }
-    }
-
-    /** Returns null if the file has just vanished. The command then finds that out, too. */
-    private static @Nullable SourceFile stat(OfferProto offer) throws IOException {
-        try {
-            return SourceFile.stat(Path.of(offer.getPath()));
-        } catch (NoSuchFileException e) {
-            return null;
+            Watched source = new Watched(offered, conversation);
+            boolean isComplete = put(put, change, source);
+            new SourceFile(Path.of(offer.getPath()), offer.getIdentity(), source.size())
+                    .requireUnchanged(source.position());
+            conversation.copied(true);
+            return isComplete;
         }
     }
 
@@ -313,14 +305,28 @@ final class ChangeRequest {
     }
 
     /** An offered file. The command sees the progress of the copy, and can cancel the copy by closing the connection. */
-    private record Watched(FileChannel file, Conversation conversation) implements SeekableByteChannel {
+    private static final class Watched implements SeekableByteChannel {
+        private final FileChannel file;
+        private final Conversation conversation;
+        /** The size before the first read. The caller checks afterwards that the file has not changed. */
+        private final long sizeBytes;
+
+        private long position;
+
+        Watched(FileChannel file, Conversation conversation) throws IOException {
+            this.file = file;
+            this.conversation = conversation;
+            this.sizeBytes = file.size();
+        }
+
         @Override
         public int read(ByteBuffer target) throws IOException {
             int bytes = file.read(target);
-            // A small file takes one read. A message for each would slow a tree.
-            if (bytes > 0 && (conversation.isProgressDue() || file.position() > bytes)) {
+            position += Math.max(0, bytes);
+            // A message for each small file would slow a tree.
+            if (bytes > 0 && (conversation.isProgressDue() || position > PrefixDigests.CHUNK_BYTES)) {
                 try {
-                    conversation.progress("putting", file.position(), file.size(), true);
+                    conversation.progress("putting", position, sizeBytes, true);
                 } catch (DisconnectedException e) {
                     throw e.why();
                 }
@@ -329,13 +335,13 @@ final class ChangeRequest {
         }
 
         @Override
-        public long size() throws IOException {
-            return file.size();
+        public long size() {
+            return sizeBytes;
         }
 
         @Override
-        public long position() throws IOException {
-            return file.position();
+        public long position() {
+            return position;
         }
 
         @Override

@@ -143,6 +143,18 @@ final class Conversation {
         }
     }
 
+    /**
+     * Replies to an offer. The reply for a copied file may wait for the next one, if its offer has arrived. So the reply for the last file never waits:
+     * the command must know from then on that the change may have been made.
+     */
+    void copied(boolean isCopied) throws DisconnectedException {
+        try {
+            send(ReplyProto.newBuilder().setCopied(isCopied).build(), isCopied && channel.hasInput());
+        } catch (IOException e) {
+            throw new DisconnectedException(e);
+        }
+    }
+
     /** Sends {@code entries}, a few hundred per message. */
     void entries(List<FileEntry> entries) throws DisconnectedException {
         for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
@@ -217,11 +229,18 @@ final class Conversation {
                 .build();
     }
 
-    /** Sends {@code reply}. Closes the connection if the command does not read. */
     private void send(ReplyProto reply) throws IOException {
+        send(reply, false);
+    }
+
+    /** Sends {@code reply}. Closes the connection if the command does not read. */
+    private void send(ReplyProto reply, boolean mayWait) throws IOException {
         deadlineNanos = scheduler.nanoTime() + STALL_TIMEOUT.toNanos();
         try {
-            channel.send(reply);
+            channel.queue(reply);
+            if (!mayWait) {
+                channel.flush();
+            }
         } finally {
             deadlineNanos = NEVER;
         }

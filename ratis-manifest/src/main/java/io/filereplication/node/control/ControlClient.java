@@ -26,6 +26,10 @@ public final class ControlClient implements AutoCloseable {
     private final MessageChannel channel;
     /** The sizes of the unanswered offers. */
     private final Deque<Integer> offers = new ArrayDeque<>();
+    /** The sum of {@link #offers}, and its part that waits in the channel. */
+    private int offeredBytes;
+
+    private int unsentBytes;
     /** True if the node has copied the last file. */
     private boolean seesFiles;
     /**
@@ -86,14 +90,32 @@ public final class ControlClient implements AutoCloseable {
 
     /** Returns true if the next file may be offered now. While the node copies the files itself, offers need not wait for the replies. */
     public boolean mayOffer() {
-        return offers.isEmpty()
-                || (seesFiles && offers.stream().mapToInt(bytes -> bytes).sum() < MAX_OFFERED_BYTES);
+        return offers.isEmpty() || (seesFiles && offeredBytes < MAX_OFFERED_BYTES);
     }
 
-    /** Offers the next file. */
+    /** Offers the next file. Offers travel in two groups, so that the node copies the files of one while the command prepares the other. */
     public void offer(OfferProto offer) throws CommandFailure {
-        send(UploadProto.newBuilder().setOffer(offer).build());
-        offers.add(Math.max(MIN_OFFER_BYTES, offer.getSerializedSize()));
+        int bytes = Math.max(MIN_OFFER_BYTES, offer.getSerializedSize());
+        offers.add(bytes);
+        offeredBytes += bytes;
+        unsentBytes += bytes;
+        try {
+            channel.queue(UploadProto.newBuilder().setOffer(offer).build());
+        } catch (IOException e) {
+            throw pendingFailure(e);
+        }
+        sendOffersFrom(MAX_OFFERED_BYTES / 2);
+    }
+
+    private void sendOffersFrom(int minBytes) throws CommandFailure {
+        if (unsentBytes >= minBytes) {
+            unsentBytes = 0;
+            try {
+                channel.flush();
+            } catch (IOException e) {
+                throw pendingFailure(e);
+            }
+        }
     }
 
     /**
@@ -101,11 +123,13 @@ public final class ControlClient implements AutoCloseable {
      * file: then {@link #upload} must send the bytes, and the later files must be offered again.
      */
     public boolean awaitCopied(Replies replies) throws CommandFailure {
+        sendOffersFrom(offeredBytes);
         boolean copied = receive(ReplyCase.COPIED, replies).getCopied();
         seesFiles = copied;
-        offers.remove();
+        offeredBytes -= offers.remove();
         if (!copied) {
             offers.clear();
+            offeredBytes = 0;
         }
         files -= copied ? 1 : 0;
         mayChange = files == 0;
@@ -127,6 +151,7 @@ public final class ControlClient implements AutoCloseable {
     private void send(MessageLite message) throws CommandFailure {
         try {
             channel.send(message);
+            unsentBytes = 0;
         } catch (IOException e) {
             throw pendingFailure(e);
         }

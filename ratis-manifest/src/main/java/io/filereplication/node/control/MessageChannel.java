@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  *    4         the message
  * </pre>
  *
- * <p>Blocking. One thread may read while another writes. Two threads must not read or write at the same time.
+ * <p>Blocking. Not thread-safe.
  */
 public final class MessageChannel implements AutoCloseable {
     /** Maximum size of a message. The largest message is a page of a manifest. */
@@ -29,7 +29,11 @@ public final class MessageChannel implements AutoCloseable {
     private static final byte[] GREETING = "FRCS\u0002".getBytes(StandardCharsets.US_ASCII);
     private static final int LENGTH_BYTES = 4;
 
+    private static final int BUFFER_BYTES = 8 << 10;
+
     private final ByteChannel channel;
+    private final ByteBuffer received = ByteBuffer.allocate(BUFFER_BYTES).limit(0);
+    private final ByteBuffer unsent = ByteBuffer.allocate(BUFFER_BYTES);
 
     public MessageChannel(ByteChannel channel) {
         this.channel = channel;
@@ -37,17 +41,17 @@ public final class MessageChannel implements AutoCloseable {
 
     /** Exchanges greetings. Both ends send the same five bytes, the last of which is the version, and reject any other greeting. */
     public void greet() throws IOException {
-        IOException unsent = null;
+        IOException failure = null;
         try {
             sendGreeting();
         } catch (IOException e) {
             // An overloaded node closes the connection at once, but sends the reason first. So the read below may
             // succeed.
-            unsent = e;
+            failure = e;
         }
         ByteBuffer theirs = read(GREETING.length);
-        if (theirs == null && unsent != null) {
-            throw unsent;
+        if (theirs == null && failure != null) {
+            throw failure;
         }
         if (theirs == null || !theirs.equals(ByteBuffer.wrap(GREETING))) {
             throw new IOException(
@@ -64,13 +68,39 @@ public final class MessageChannel implements AutoCloseable {
 
     /** Sends {@code message}. The message was passed to the operating system when this method returns. */
     public void send(MessageLite message) throws IOException {
-        ByteString bytes = message.toByteString();
-        if (bytes.size() > MAX_MESSAGE_BYTES) {
-            throw new IOException("A message of " + bytes.size() + " bytes, the limit is " + MAX_MESSAGE_BYTES);
+        queue(message);
+        flush();
+    }
+
+    /** Sends {@code message} with the next ones, which saves a thread switch at both ends. Call {@link #flush} before waiting for its effect. */
+    public void queue(MessageLite message) throws IOException {
+        byte[] bytes = message.toByteArray();
+        if (bytes.length > MAX_MESSAGE_BYTES) {
+            throw new IOException("A message of " + bytes.length + " bytes, the limit is " + MAX_MESSAGE_BYTES);
         }
-        ByteBuffer framed = ByteBuffer.allocate(LENGTH_BYTES + bytes.size()).putInt(bytes.size());
-        bytes.copyTo(framed);
-        write(framed.flip());
+        if (LENGTH_BYTES + bytes.length <= unsent.remaining()) {
+            unsent.putInt(bytes.length).put(bytes);
+        } else {
+            flush();
+            write(ByteBuffer.allocate(LENGTH_BYTES + bytes.length)
+                    .putInt(bytes.length)
+                    .put(bytes)
+                    .flip());
+        }
+    }
+
+    /** Sends the queued messages. */
+    public void flush() throws IOException {
+        try {
+            write(unsent.flip());
+        } finally {
+            unsent.clear();
+        }
+    }
+
+    /** Returns true if the next message has begun to arrive. */
+    public boolean hasInput() {
+        return received.hasRemaining();
     }
 
     /** Returns the next message, or null if the other end has closed the connection between two messages. */
@@ -101,7 +131,11 @@ public final class MessageChannel implements AutoCloseable {
     private @Nullable ByteBuffer read(int bytes) throws IOException {
         ByteBuffer buffer = ByteBuffer.allocate(bytes);
         while (buffer.hasRemaining()) {
-            if (channel.read(buffer) < 0) {
+            if (received.hasRemaining()) {
+                int count = Math.min(received.remaining(), buffer.remaining());
+                buffer.put(received.array(), received.position(), count);
+                received.position(received.position() + count);
+            } else if ((buffer.remaining() < BUFFER_BYTES ? readAhead() : channel.read(buffer)) < 0) {
                 if (buffer.position() > 0) {
                     throw new EOFException("The connection ended inside a message");
                 }
@@ -109,6 +143,14 @@ public final class MessageChannel implements AutoCloseable {
             }
         }
         return buffer.flip();
+    }
+
+    private int readAhead() throws IOException {
+        try {
+            return channel.read(received.clear());
+        } finally {
+            received.flip();
+        }
     }
 
     @Override

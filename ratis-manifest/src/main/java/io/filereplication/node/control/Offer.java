@@ -51,10 +51,12 @@ public final class Offer {
      */
     public static @Nullable FileChannel open(OfferProto offer) {
         Path path = Path.of(offer.getPath());
-        if (offer.getIdentity().isEmpty() || !of(path).equals(offer)) {
-            return null;
-        }
         try {
+            // Before the open, which would block at a pipe.
+            if (offer.getIdentity().isEmpty()
+                    || !SourceFile.stat(path).identity().equals(offer.getIdentity())) {
+                return null;
+            }
             return FileChannel.open(path, Set.of(StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS));
         } catch (IOException e) {
             // The command sends the bytes instead.

@@ -9,6 +9,7 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ByteChannel;
+import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
@@ -97,5 +98,25 @@ class MessageChannelTest {
         assertThat(pipe.outgoing.toByteArray()).isEqualTo(same);
         assertThatThrownBy(() -> new MessageChannel(new Pipe(newer)).greet()).hasMessageContaining("version");
         assertThatThrownBy(() -> new MessageChannel(new Pipe()).greet()).isInstanceOf(IOException.class);
+    }
+
+    @Test
+    void queuedMessagesWaitAndKeepTheirOrder() throws Exception {
+        UploadProto large = UploadProto.newBuilder()
+                .setData(ByteString.copyFrom(new byte[20_000]))
+                .build();
+        Pipe pipe = new Pipe();
+        MessageChannel sender = new MessageChannel(pipe);
+        sender.queue(MESSAGE);
+        assertThat(pipe.outgoing.size()).isZero();
+        sender.queue(large);
+        sender.queue(MESSAGE);
+        sender.flush();
+
+        MessageChannel receiver = new MessageChannel(new Pipe(pipe.outgoing.toByteArray()));
+        for (UploadProto sent : List.of(MESSAGE, large, MESSAGE)) {
+            assertThat(UploadProto.parseFrom(receiver.receive())).isEqualTo(sent);
+        }
+        assertThat(receiver.receive()).isNull();
     }
 }

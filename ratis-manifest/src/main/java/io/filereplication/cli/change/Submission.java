@@ -1,0 +1,156 @@
+package io.filereplication.cli.change;
+
+import io.filereplication.FileEntry;
+import io.filereplication.StorageException;
+import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.Spool;
+import io.filereplication.client.SourceFile;
+import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.MessageChannel;
+import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One change on its connection to the node. The node commits as soon as it has the last file, and drops the change if the connection is closed
+ * before. Not thread-safe.
+ */
+final class Submission implements AutoCloseable {
+    private final ControlCommand command;
+    private final ControlClient client;
+    private final List<Operation> puts;
+    private int sent;
+
+    /** Sends the request. A change without files is made at once. */
+    Submission(ControlCommand command, RequestProto request, List<Operation> operations) throws CommandFailure {
+        this.command = command;
+        this.puts = operations.stream().filter(each -> !each.source().isEmpty()).toList();
+        this.client = command.node.connect();
+        try {
+            client.begin(request);
+        } catch (CommandFailure e) {
+            client.close();
+            throw e;
+        }
+    }
+
+    /** Sends all files but the last, which changes nothing yet. */
+    void prepare(Progress progress) throws CommandFailure, IOException {
+        send(puts.size() - 1, progress);
+    }
+
+    /** Sends the remaining files. */
+    void commit(Progress progress) throws CommandFailure, IOException {
+        send(puts.size(), progress);
+    }
+
+    private void send(int end, Progress progress) throws CommandFailure, IOException {
+        for (int offered = sent; sent < end; sent++) {
+            while (offered < end && client.mayOffer()) {
+                client.offer(offerOf(puts.get(offered++)));
+            }
+            if (!client.awaitCopied(reply -> progress.show(reply, command.streams))) {
+                // The file may have been replaced since its offer.
+                OfferProto unused = offerOf(puts.get(sent));
+                upload(puts.get(sent).source(), progress);
+                offered = sent + 1;
+            }
+        }
+    }
+
+    private static OfferProto offerOf(Operation operation) throws CommandFailure {
+        String source = operation.source();
+        OfferProto offer =
+                source.equals(Operation.STANDARD_INPUT) ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
+        if (operation.kind() == Operation.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
+            // A pipe would block the command, and a link may lead out of the tree.
+            throw Commit.changed(source, "it is gone, or no longer a regular file");
+        }
+        return offer;
+    }
+
+    private void upload(String source, Progress progress) throws CommandFailure, IOException {
+        if (source.equals(Operation.STANDARD_INPUT)) {
+            upload(command.streams.in(), null, progress);
+            return;
+        }
+        try (InputStream bytes = Files.newInputStream(Path.of(source))) {
+            upload(bytes, Path.of(source), progress);
+        } catch (NoSuchFileException e) {
+            throw Commit.changed(source, "it is gone");
+        }
+    }
+
+    /** @param source the file that {@code bytes} reads; null for the standard input */
+    private void upload(InputStream bytes, @Nullable Path source, Progress progress)
+            throws CommandFailure, IOException {
+        SourceFile before = source == null ? null : SourceFile.stat(source);
+        long sent = 0;
+        byte[] buffer = new byte[MessageChannel.DATA_BYTES];
+        for (int read = bytes.readNBytes(buffer, 0, buffer.length);
+                read > 0;
+                read = bytes.readNBytes(buffer, 0, buffer.length)) {
+            client.upload(ByteString.copyFrom(buffer, 0, read), false);
+            sent += read;
+            progress.show("putting", sent, before == null ? 0 : before.sizeBytes(), true);
+        }
+        if (before != null) {
+            try {
+                before.requireUnchanged(sent);
+            } catch (StorageException e) {
+                // Without the last part of the file, the node drops the change.
+                throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+            }
+        }
+        client.upload(ByteString.EMPTY, true);
+    }
+
+    /** The node's replies to a change. */
+    record Outcome(int code, List<FileEntry> registered, List<FindingProto> findings) {
+        /** Passes the results on, and returns the exit code. */
+        int report(Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> found) throws CommandFailure, IOException {
+            for (FileEntry entry : registered) {
+                entries.accept(entry);
+            }
+            for (FindingProto finding : findings) {
+                found.accept(finding);
+            }
+            return code;
+        }
+    }
+
+    /** Waits for the end of the {@link #commit}. */
+    Outcome await(Progress progress) throws CommandFailure {
+        List<FileEntry> registered = new ArrayList<>();
+        List<FindingProto> findings = new ArrayList<>();
+        DoneProto done = client.finish(reply -> {
+            switch (reply.getReplyCase()) {
+                case ENTRIES ->
+                    reply.getEntries().getEntriesList().forEach(entry -> registered.add(ManifestCodec.entry(entry)));
+                case FINDING -> findings.add(reply.getFinding());
+                default -> progress.show(reply, command.streams);
+            }
+        });
+        return new Outcome(done.getCode(), registered, findings);
+    }
+
+    @Override
+    public void close() {
+        client.close();
+    }
+}
