@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Takes the small changes of this node through their steps together, one batch at a time. A batch shares a hold request for each voter, a
@@ -76,9 +77,15 @@ final class Combiner {
         boolean isSmall = fits(operations, bytes) && !proposal.need.isBulk();
         if (isSmall && (proposal.hasCondition() || quorum.needsOthers(proposal.need))) {
             CompletableFuture<Void> synced = new CompletableFuture<>();
-            join(proposal, synced, operations, bytes);
-            proposal.syncBytes();
-            synced.complete(null);
+            Run run = join(proposal, synced, operations, bytes);
+            try {
+                if (run != null) {
+                    hold(run); // on this thread, which spares a lone put a thread switch
+                }
+            } finally {
+                proposal.syncBytes();
+                synced.complete(null);
+            }
         } else {
             // A small change such as a delete takes its place in the log now, so that no later change overtakes it.
             var unused = holdAndPoll(List.of(proposal));
@@ -88,27 +95,38 @@ final class Combiner {
         }
     }
 
-    private synchronized void join(Proposal proposal, CompletableFuture<?> synced, int operations, long bytes) {
+    /** Returns the batch if this change completes it. The caller must {@link #hold} it. */
+    private synchronized @Nullable Run join(
+            Proposal proposal, CompletableFuture<?> synced, int operations, long bytes) {
         if (!fits(next.operations + operations, next.bytes + bytes)) {
-            begin();
+            await(next, 1);
         }
         next.proposals.add(proposal);
         next.synced.add(synced);
         next.operations += operations;
         next.bytes += bytes;
-        await(next, next.awaited);
+        return beginIfDue();
     }
 
-    private synchronized void defer(CompletableFuture<?> outcome) {
-        deferred.add(outcome);
-        await(next, next.awaited);
+    private void defer(CompletableFuture<?> outcome) {
+        Run run;
+        synchronized (this) {
+            deferred.add(outcome);
+            run = beginIfDue();
+        }
+        if (run != null && run.batch().proposals.isEmpty()) {
+            log(run); // only flushes the writer
+        } else if (run != null) {
+            scheduler.executeSoon(() -> hold(run));
+        }
     }
 
     /** Lets {@code batch} begin as soon as this many changes wait. Does nothing if it has begun. */
     private synchronized void await(Batch batch, int changes) {
         batch.awaited = Math.min(batch.awaited, changes);
-        if (batch.equals(next) && waiting() >= batch.awaited) {
-            begin();
+        Run run = beginIfDue();
+        if (run != null) {
+            scheduler.executeSoon(() -> hold(run));
         }
     }
 
@@ -120,7 +138,10 @@ final class Combiner {
     private record Run(
             Batch batch, Batch following, long begunNanos, CompletableFuture<Void> late, Cancellable timer) {}
 
-    private void begin() {
+    private @Nullable Run beginIfDue() {
+        if (waiting() < next.awaited) {
+            return null;
+        }
         // A full batch does not wait for this one.
         Batch following = new Batch(Protocol.MAX_HELD_FILES);
         CompletableFuture<Void> late = new CompletableFuture<>();
@@ -130,7 +151,7 @@ final class Combiner {
         });
         Run run = new Run(next, following, scheduler.nanoTime(), late, timer);
         next = following;
-        scheduler.executeSoon(() -> hold(run));
+        return run;
     }
 
     private void hold(Run run) {

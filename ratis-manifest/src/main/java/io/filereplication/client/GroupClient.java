@@ -32,6 +32,7 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientAsynchronousProtocol;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -47,6 +48,7 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.util.IOUtils;
+import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -145,11 +147,13 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
      * Returns the group's log. A proposal goes to {@code leader}, and moves on as soon as that changes.
      *
      * @param leader returns the leader that this node's server follows, or null. Must not block
+     * @param ownServer returns this node's server, or null. As the leader, it gets the proposals without a connection
      */
-    public Writer.Log log(Supplier<@Nullable RaftPeerId> leader) {
+    public Writer.Log log(
+            Supplier<@Nullable RaftPeerId> leader, Supplier<@Nullable RaftClientAsynchronousProtocol> ownServer) {
         return entry -> {
             try {
-                return propose(entry, leader);
+                return propose(entry, leader, ownServer.get());
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 throw new InterruptedIOException("A proposal to group " + group + " was interrupted");
@@ -157,7 +161,8 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
         };
     }
 
-    private ByteString propose(ByteString entry, Supplier<@Nullable RaftPeerId> leader)
+    private ByteString propose(
+            ByteString entry, Supplier<@Nullable RaftPeerId> leader, @Nullable RaftClientAsynchronousProtocol ownServer)
             throws IOException, InterruptedException {
         long callId = CallId.getAndIncrement();
         long begun = time.nanoTime();
@@ -173,7 +178,12 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
                 if (connection == null) {
                     throw new IOException("Group " + group + " has no leader");
                 }
-                RaftClientReply reply = await(connection.write(callId, entry), isReplaced);
+                RaftClientRequest request = connection.request(callId, entry, RaftClientRequest.writeRequestType());
+                RaftClientReply reply = await(
+                        ownServer != null && RaftIds.peerId(self).equals(target)
+                                ? submit(request, ownServer)
+                                : connection.write(request),
+                        isReplaced);
                 if (reply.isSuccess()) {
                     return reply.getMessage().getContent();
                 }
@@ -190,6 +200,17 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             }
             pause = isReplaced.getAsBoolean() ? Duration.ZERO : pause;
         }
+    }
+
+    /** On a worker, because Ratis may wait for its lock, and ignores interrupts meanwhile. */
+    private CompletableFuture<RaftClientReply> submit(
+            RaftClientRequest request, RaftClientAsynchronousProtocol server) {
+        return CompletableFuture.completedFuture(request)
+                .thenComposeAsync(
+                        same -> JavaUtils.callAsUnchecked(
+                                () -> server.submitClientRequestAsync(same), CompletionException::new),
+                        worker)
+                .orTimeout(PROPOSAL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     }
 
     /** Polls, because an application's own state machine does not pass on Ratis's event of a new leader. */
@@ -302,8 +323,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
         }
 
         /** Uses the blocking call, which has a stream of its own: the reply of a former leader ends all requests of a shared stream. */
-        CompletableFuture<RaftClientReply> write(long callId, ByteString entry) {
-            RaftClientRequest request = request(callId, entry, RaftClientRequest.writeRequestType());
+        CompletableFuture<RaftClientReply> write(RaftClientRequest request) {
             long sentIn = generation();
             CompletableFuture<RaftClientReply> reply = new CompletableFuture<>();
             worker.execute(() -> {

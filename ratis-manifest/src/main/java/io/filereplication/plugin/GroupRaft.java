@@ -110,7 +110,7 @@ final class GroupRaft {
                 self,
                 process,
                 manifest,
-                client.log(context::leader),
+                client.log(context::leader, context.server()::get),
                 scheduler,
                 node.settings().writer());
         barrier = context.own(new ReadBarrier(

@@ -20,6 +20,7 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientRpc;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientAsynchronousProtocol;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -55,6 +56,7 @@ final class GroupClientTest {
     private boolean holdsReplies;
 
     private final List<CompletableFuture<RaftClientReply>> unanswered = new ArrayList<>();
+    private @Nullable RaftClientAsynchronousProtocol ownServer;
     private boolean isProposing;
     private long nanos;
     private Runnable whileConnecting = () -> {};
@@ -80,7 +82,7 @@ final class GroupClientTest {
         boolean before = isProposing;
         isProposing = true;
         try {
-            return group.log(() -> leader).propose(entry);
+            return group.log(() -> leader, () -> ownServer).propose(entry);
         } finally {
             isProposing = before;
         }
@@ -194,11 +196,33 @@ final class GroupClientTest {
     }
 
     @Test
+    void aLeaderProposesWithoutAConnectionUntilAnotherMemberLeads() {
+        members = List.of(FIRST, SECOND);
+        Client own = new Client();
+        ownServer = own::sendTo;
+        failures.add(new ServerNotReadyException("starting"));
+        propose();
+        assertThat(own.asked).hasSize(2);
+        assertThat(clients.get(0).asked).isEmpty();
+
+        ownServer = request -> {
+            leader = SECOND.getId();
+            return new CompletableFuture<>();
+        };
+        propose();
+        assertThat(clients.get(0).asked)
+                .extracting(RaftClientRequest::getServerId)
+                .containsExactly(SECOND.getId());
+    }
+
+    @Test
     void aProposalWithoutALeaderEnds() {
-        Writer.Log log = group.log(() -> {
-            nanos += Duration.ofSeconds(4).toNanos();
-            return null;
-        });
+        Writer.Log log = group.log(
+                () -> {
+                    nanos += Duration.ofSeconds(4).toNanos();
+                    return null;
+                },
+                () -> null);
 
         assertThatThrownBy(() -> log.propose(ByteString.EMPTY)).hasMessageContaining("has no leader");
     }
