@@ -63,7 +63,9 @@ final class Receiver {
         PartialFile file = null;
         try {
             file = keptCopy(entry, name);
-            for (int tries = 0; file == null && tries < LOCAL_TRIES && reuse.find(entry); tries++) {
+            for (int tries = 0;
+                    file == null && tries < LOCAL_TRIES && reuse.find(entry, this::mayBeArriving);
+                    tries++) {
                 file = keptCopy(entry, name);
             }
             if (file == null) {
@@ -81,6 +83,13 @@ final class Receiver {
                 collector.written(name);
             }
         }
+    }
+
+    /** A prefetch may have any content. */
+    private boolean mayBeArriving(Sha256 content) {
+        return receiving.values().stream()
+                .map(PartialFiles.Open::entry)
+                .anyMatch(entry -> entry.sha256().equals(content) || entry.sizeBytes() == Arrival.UNKNOWN_SIZE);
     }
 
     /** See {@link LocalFiles#prefetch}. */

@@ -63,6 +63,9 @@ final class Reuse {
     /** A concatenation that is not registered yet waits this long for its parts. */
     static final Duration PARTS_TIMEOUT = Duration.ofSeconds(5);
 
+    /** The wait for a part that no worker receives. It may be between two attempts, or the filter excludes it. */
+    static final Duration IDLE_PART_TIMEOUT = Duration.ofMillis(200);
+
     private static final Duration PARTS_POLL = Duration.ofMillis(20);
 
     private final StoreParts parts;
@@ -229,7 +232,7 @@ final class Reuse {
      *
      * @return true if the content is kept now
      */
-    boolean find(FileEntry entry) throws StorageException {
+    boolean find(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
         if (linked == null && isLarge) {
@@ -242,7 +245,7 @@ final class Reuse {
             kept.release(linked);
             return true;
         }
-        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry)));
+        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving)));
     }
 
     /** Hashes and keeps a file that has lost its path. The result is in use until it is released; null if no intact copy is left. */
@@ -631,15 +634,17 @@ final class Reuse {
      * Takes the recipe of {@code entry}, and waits for its parts. The members at the end of a chain get the last part after the origin has begun to
      * join the parts. The wait ends with the commit, because that usually deletes them.
      */
-    private List<Part> awaitParts(FileEntry entry) throws StorageException {
+    private List<Part> awaitParts(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         List<Part> list = takeRecipe(entry);
         Scheduler scheduler = parts.host().scheduler();
         Deadline deadline = new Deadline(scheduler, PARTS_TIMEOUT);
         try {
             for (Part part : list) {
+                Deadline idle = new Deadline(scheduler, IDLE_PART_TIMEOUT);
                 while (part.sizeBytes() > 0 && !isHere(part)) {
+                    idle = mayBeArriving.test(part.sha256()) ? new Deadline(scheduler, IDLE_PART_TIMEOUT) : idle;
                     FileEntry registered = parts.manifest().get(entry.path());
-                    if (deadline.isOver() || (registered != null && registered.hasContentOf(entry))) {
+                    if (deadline.isOver() || idle.isOver() || (registered != null && registered.hasContentOf(entry))) {
                         return List.of();
                     }
                     scheduler.sleep(PARTS_POLL);

@@ -649,9 +649,20 @@ final class ReuseTest {
         }
         long begun = fixture.scheduler.nanoTime();
 
-        assertThat(receive(target)).isFalse();
+        try (PartialFile arriving = store.receive(entry("last", OTHER, 2))) {
+            assertThat(receive(target)).isFalse();
+        }
         assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun))
                 .isEqualTo(isCommitted ? Duration.ZERO : Reuse.PARTS_TIMEOUT);
+    }
+
+    @Test
+    void aPartThatThisNodeDoesNotPullDelaysItsFileOnlyBriefly() throws Exception {
+        FileEntry target = holdRecipe(largeAndOther(), A, entry("excluded", OTHER, 2));
+        long begun = fixture.scheduler.nanoTime();
+
+        assertThat(receive(target)).isFalse();
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun)).isEqualTo(Reuse.IDLE_PART_TIMEOUT);
     }
 
     private static byte[] largeAndOther() {
