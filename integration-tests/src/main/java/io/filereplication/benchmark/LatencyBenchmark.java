@@ -3,6 +3,7 @@ package io.filereplication.benchmark;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * The benchmark {@code latency}: puts files of 4 KiB on an idle cluster of three nodes. Measures the time until the put
@@ -11,6 +12,8 @@ import java.util.concurrent.TimeUnit;
  */
 final class LatencyBenchmark {
     private static final int NODES = 3;
+    private static final int PUTS_AT_ONCE = 32;
+    private static final int COMMITS_PER_SECOND = 50;
     private static final long FILE_BYTES = 4_096;
     /** Pause between two samples, so that the cluster is idle again. */
     private static final long PAUSE_MILLIS = 10;
@@ -50,12 +53,27 @@ final class LatencyBenchmark {
                     "published_over_commit_p50", "ratio", "<= 2.3", runs, l -> l.published50() / l.committed50());
             report.addMeasured("published_over_commit_p99", "ratio", "", runs, l -> l.published99() / l.committed99());
             report.addMeasured("put_majority_over_one_copy_p50", "ratio", "", runs, l -> l.put50() / l.oneCopy50());
+            report.addMeasured("put_over_commit_p50", "ratio", "", runs, l -> l.put50() / l.committed50());
             report.addMeasured("put_ms_p50", "ms", "", runs, Latencies::put50);
             report.addMeasured("put_one_copy_ms_p50", "ms", "", runs, Latencies::oneCopy50);
             report.addMeasured("published_ms_p50", "ms", "", runs, Latencies::published50);
             report.addMeasured("published_ms_p99", "ms", "", runs, Latencies::published99);
             report.addMeasured("commit_ms_p50", "ms", "", runs, Latencies::committed50);
             report.addMeasured("commit_ms_p99", "ms", "", runs, Latencies::committed99);
+            Runs<Loaded> loaded = Runs.of(3, 4, () -> underLoad(nodes, source));
+            report.addMeasured(
+                    "commit_during_puts_ms_p50",
+                    "ms",
+                    "",
+                    loaded,
+                    l -> l.commits().p50());
+            report.addMeasured(
+                    "commit_during_puts_ms_p99",
+                    "ms",
+                    "",
+                    loaded,
+                    l -> l.commits().p99());
+            report.addMeasured("puts_per_second", "puts/s", "", loaded, Loaded::putsPerSecond);
         }
         Workspace.delete(directory);
     }
@@ -87,10 +105,31 @@ final class LatencyBenchmark {
                 Result.quantile(oneCopy, 0.5) / 1e6);
     }
 
+    private record Loaded(CommitProbe.Latencies commits, double putsPerSecond) {}
+
+    /** Times the leader's commits while a follower puts files as fast as it can. */
+    private Loaded underLoad(NodeGroup nodes, Path source) throws IOException {
+        nodes.leader().beginCommits(COMMITS_PER_SECOND);
+        int before = puts;
+        long begun = System.nanoTime();
+        while (System.nanoTime() - begun < TimeUnit.SECONDS.toNanos(quick ? 4 : 10)) {
+            nodes.other()
+                    .put(Stream.generate(this::nextPath)
+                            .limit(PUTS_AT_ONCE)
+                            .flatMap(path -> Stream.of(path, source.toString()))
+                            .toList());
+        }
+        double putsPerSecond = (puts - before) * 1e9 / (System.nanoTime() - begun);
+        return new Loaded(nodes.leader().endCommits(), putsPerSecond);
+    }
+
     private ChildNode.Submitted submit(NodeGroup nodes, Path source, int copies) throws IOException {
-        String path = "latency/d-" + puts / 1_000 + "/file-" + puts;
-        puts++;
-        return nodes.leader().submit(path, source, copies);
+        return nodes.leader().submit(nextPath(), source, copies);
+    }
+
+    private String nextPath() {
+        int number = puts++;
+        return "latency/d-" + number / 1_000 + "/file-" + number;
     }
 
     private static long publishedNanos(NodeGroup nodes) throws IOException {

@@ -29,7 +29,8 @@ final class SmallFilesBenchmark {
         inMemory();
         onDisk();
         FileTree all = FileTree.of(quick ? 20_000 : 100_000, FILE_BYTES);
-        Runs<Double> seconds = Runs.within(Duration.ofSeconds(75), runs, runs + 1, () -> catchUpSeconds(all));
+        Runs<Double> seconds =
+                Runs.within(Duration.ofSeconds(75), runs, runs + 1, () -> catchUpSeconds(workspace, all));
         report.addMeasured("catch_up_files_per_second", "files/s", ">= 10000", seconds, s -> all.files() / s);
     }
 
@@ -67,7 +68,7 @@ final class SmallFilesBenchmark {
     }
 
     /** Time from the request to add an empty node until this node has published all files. */
-    private double catchUpSeconds(FileTree all) throws IOException, InterruptedException {
+    static double catchUpSeconds(Workspace workspace, FileTree all) throws IOException, InterruptedException {
         Path directory = workspace.inMemory("catch-up");
         try (NodeGroup nodes = NodeGroup.start(workspace, directory, 1)) {
             all.write(nodes.leader().files().resolve("tree"));

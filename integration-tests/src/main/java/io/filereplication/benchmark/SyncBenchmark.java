@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/** The benchmark {@code sync}: {@code fr sync} of a tree in which nothing has changed, against {@code rsync -a}. Uses the archive, as users do. */
+/** The benchmark {@code sync}: the first {@code fr sync} of a tree against a catch-up, and later ones against {@code rsync -a}. Uses the archive, as users do. */
 final class SyncBenchmark {
     private static final Duration TIMEOUT = Duration.ofMinutes(7);
     private static final Path ARCHIVES = Path.of("../ratis-manifest/target");
@@ -52,6 +52,9 @@ final class SyncBenchmark {
         report.addMeasured("sync_unchanged_seconds", "s", runs, Seconds::sync);
         report.addMeasured("sync_unchanged_over_rsync", "ratio", "<= 2", runs, s -> s.sync() / s.rsync());
         workspace.end(node);
+        double catchUp = SmallFilesBenchmark.catchUpSeconds(workspace, tree);
+        report.add(Result.once("catch_up_files_per_second", "files/s", "", tree.files() / catchUp));
+        report.add(Result.once("sync_first_over_catch_up", "ratio", ">= 0.7", catchUp / first.sync()));
     }
 
     /** Returns the path of {@code fr}. */
