@@ -85,6 +85,8 @@
     <!-- Seconds until a test process that hangs fails the build. -->
     <surefire.timeout>1500</surefire.timeout>
     <failsafe.timeout>2400</failsafe.timeout>
+    <!-- Surefire would walk the stack for each line of output, to find its test. A process runs one test at a time. -->
+    <surefire.stackTraceMaxFrames>0</surefire.stackTraceMaxFrames>
 
     <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. The static checks follow it too. -->
     <skipTests>false</skipTests>
@@ -97,8 +99,8 @@
 
     <!-- Set by the profile "coverage", just before the tests start. @{...} is evaluated after that. -->
     <coverage.argLine />
-    <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. -->
-    <test.memory>-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m</test.memory>
+    <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. Forked nodes still verify their bytecode. -->
+    <test.memory>-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -XX:-UsePerfData -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote</test.memory>
     <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time, but the default code cache is too small. -->
     <test.jvm>-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m ${test.memory}</test.jvm>
   </properties>

@@ -49,7 +49,7 @@
               <!-- These tests hash many bytes, and only code of the C2 compiler uses the processor's instructions for that. The directives
                    leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
                    C1's code need not collect profiles then. -->
-              <argLine>@{coverage.argLine} ${test.memory} -XX:+UnlockDiagnosticVMOptions -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
+              <argLine>@{coverage.argLine} ${test.memory} -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
               <excludes>
                 <exclude>**/simulation/**</exclude>
               </excludes>
@@ -64,7 +64,7 @@
             <configuration>
               <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
                    Less inlining makes the compiler cheaper. -->
-              <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
+              <argLine>@{coverage.argLine} ${test.memory} -Xmn512m -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
               <includes>
                 <include>**/simulation/*Test.java</include>

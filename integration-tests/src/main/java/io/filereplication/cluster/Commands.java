@@ -21,6 +21,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Struct;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.apache.ratis.thirdparty.com.google.protobuf.util.JsonFormat;
 import org.awaitility.Awaitility;
+import org.awaitility.pollinterval.PollInterval;
 
 /**
  * Runs {@code fr} like a user, in a directory of the test. Nodes are the forked members of a {@link TestCluster}. Commands run in a
@@ -31,7 +32,8 @@ public final class Commands implements AutoCloseable {
     public static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
 
     private static final Duration TIMEOUT = TestCluster.LONG_TIMEOUT;
-    private static final Duration POLL = Duration.ofMillis(200);
+    /** Grows to a second, because a command costs each member processor time. */
+    private static final PollInterval POLL = (count, last) -> Duration.ofMillis(200L * Math.min(count, 5));
 
     /** Longest time that one command may take. */
     private static final Duration COMMAND_LIMIT = Duration.ofMinutes(3);

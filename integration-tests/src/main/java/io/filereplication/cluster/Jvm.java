@@ -7,11 +7,11 @@ import java.util.List;
 /** The command lines of the JVMs that tests start. */
 public final class Jvm {
     /**
-     * Options that save processor time in a short process: no C2 compiler, no parallel collector, fewer page faults, and no full collection
+     * Options that save processor time in a short process: no C2 compiler, less work for C1, no parallel collector, fewer page faults, and no full collection
      * while classes are loaded.
      */
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
-            + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn32m";
+            + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn32m -XX:CompileThresholdScaling=6 -XX:-UsePerfData";
 
     private Jvm() {}
 

@@ -1,17 +1,12 @@
 package io.filereplication.snapshots;
 
 import io.filereplication.cluster.Jvm;
-import java.io.File;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.UUID;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -28,56 +23,16 @@ public final class MemberProcess {
     /** Exit code of a process that has applied a number beyond {@code NUMBER} before its step. */
     static final int CAUGHT_UP = 8;
 
-    private static Path loadedClasses;
-    private static Path archive;
-
     private MemberProcess() {}
 
-    /** The command for the next JVM. Loading classes is most of its work, so the first JVM lists them, and later ones get them from an archive. */
-    static synchronized List<String> java() throws IOException, InterruptedException {
-        // An archive can only have classes of jars, and these must come first.
-        List<String> classPath = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                .sorted(Comparator.comparing(element -> !element.endsWith(".jar")))
-                .toList();
-        if (loadedClasses == null) {
-            loadedClasses = temporaryFile();
-            return java(classPath, "-XX:DumpLoadedClassList=" + loadedClasses);
-        }
-        if (archive == null) {
-            archive = temporaryFile();
-            List<String> jars = classPath.stream()
-                    .filter(element -> element.endsWith(".jar"))
-                    .toList();
-            Process dump = new ProcessBuilder(java(
-                            jars,
-                            "-Xshare:dump",
-                            "-XX:SharedClassListFile=" + loadedClasses,
-                            "-XX:SharedArchiveFile=" + archive))
-                    .redirectErrorStream(true)
-                    .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-                    .start();
-            // Without a usable archive, a JVM is only slower.
-            dump.waitFor(SnapshotCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
-            dump.destroyForcibly();
-        }
-        return java(classPath, "-XX:SharedArchiveFile=" + archive);
-    }
-
-    private static List<String> java(List<String> classPath, String... options) {
-        List<String> command = Jvm.command(
+    /** The command for a JVM whose standard output has only the lines of its program. */
+    static List<String> java() {
+        return Jvm.command(
                 "-Xmx300m",
                 "-XX:+DisplayVMOutputToStderr",
                 "-Xlog:disable",
-                "-cp",
-                String.join(File.pathSeparator, classPath));
-        command.addAll(List.of(options));
-        return command;
-    }
-
-    private static Path temporaryFile() throws IOException {
-        Path file = Files.createTempFile("member-classes", null);
-        file.toFile().deleteOnExit();
-        return file;
+                "-XX:+UnlockDiagnosticVMOptions",
+                "-XX:-BytecodeVerificationRemote");
     }
 
     /** Returns true if the server runs or the process has ended. Earlier writes would only slow down the start of its JVM. */
