@@ -196,7 +196,8 @@ final class Combiner {
             outcomes.addAll(deferred);
             deferred.clear();
             // Counted now, because a caller can return before the end of its batch.
-            callers = outcomes.size() > 1 ? waiting() + outcomes.size() : 1;
+            // A log entry alone is not worth a wait, which would slow a program that writes in bursts.
+            callers = outcomes.size() > 1 && !run.batch().proposals.isEmpty() ? waiting() + outcomes.size() : 1;
         }
         writer.flush();
         var unused = all(outcomes).whenComplete((all, failure) -> end(run, callers));

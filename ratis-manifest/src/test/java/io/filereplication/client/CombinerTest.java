@@ -173,6 +173,19 @@ final class CombinerTest {
         assertThat(node.requests).containsExactly(1, 3, 3, 2);
     }
 
+    @Test
+    void nobodyWaitsAfterABatchThatSharedOnlyItsLogEntry() {
+        node.voters = Set.of(OneNodesFiles.SELF);
+        node.log.meanwhile = () -> {
+            var unused = putAll("a", 3);
+            node.log.meanwhile = () -> node.time.advance(Duration.ofMillis(20));
+        };
+        assertThat(commit(change("first"))).isCompleted();
+        assertThat(node.log.proposals).hasSize(2);
+
+        assertThat(commit(change("last"))).isCompleted();
+    }
+
     /** A fixed timeout would split the callers of an overloaded node, which needs the batches most. */
     @Test
     void batchesThatAreAllSlowStillRunOneAtATime() {
