@@ -131,6 +131,9 @@ final class S3Stores {
             command.addAll(drives);
             servers.start(port, environment, command);
         }
+        servers.awaitBucket();
+        // A server that has taken one put may still lack a peer's drive, and then rejects concurrent ones.
+        servers.await(() -> new S3Workload(servers, 0).putSmall(S3Workload.CONNECTIONS, put -> put < 1_000));
         return firstLine(servers.run("minio", "--version"))
                 + ": erasure code 2+1, which writes 1.5 copies; syncs by default";
     }
