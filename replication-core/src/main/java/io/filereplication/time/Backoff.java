@@ -27,7 +27,7 @@ public record Backoff(Duration first, Duration max) {
         if (previous.compareTo(max.dividedBy(2)) > 0) {
             return max;
         }
-        Duration doubled = previous.multipliedBy(2);
+        Duration doubled = previous.plus(previous);
         return doubled.compareTo(first) < 0 ? first : doubled;
     }
 }
