@@ -99,7 +99,7 @@
 
     <!-- Set by the profile "coverage", just before the tests start. @{...} is evaluated after that. -->
     <coverage.argLine />
-    <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. Forked nodes still verify their bytecode. -->
+    <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. The processes of fr still verify their bytecode. -->
     <test.memory>-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -XX:-UsePerfData -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote</test.memory>
     <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time, but the default code cache is too small. -->
     <test.jvm>-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m ${test.memory}</test.jvm>

@@ -82,7 +82,7 @@ public final class ManifestMember extends Member {
                 self,
                 UUID.randomUUID(),
                 stateMachine(id).manifest(),
-                client.log(() -> knownLeader(id), () -> null),
+                client.log(() -> knownLeader(id), this::server),
                 scheduler,
                 settings);
         closers.add(writer::close);

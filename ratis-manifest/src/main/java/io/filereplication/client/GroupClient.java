@@ -185,7 +185,9 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
                                 : connection.write(request),
                         isReplaced);
                 if (reply.isSuccess()) {
-                    return reply.getMessage().getContent();
+                    // An application's state machine may reply with null.
+                    return Objects.requireNonNullElse(reply.getMessage(), Message.EMPTY)
+                            .getContent();
                 }
                 failure = reply.getException();
             } catch (IOException e) {

@@ -585,7 +585,7 @@ class CommandLineTest {
                     .atMost(TIMEOUT)
                     .until(
                             () -> {
-                                for (int i = 0; i < 16; i++) {
+                                for (int i = 0; i < 32; i++) {
                                     silent.add(SocketChannel.open(
                                             UnixDomainSocketAddress.of(home.resolve("control.socket"))));
                                 }
@@ -593,7 +593,7 @@ class CommandLineTest {
                             },
                             said -> said.code() != 0);
             assertThat(rejected.code()).isEqualTo(ExitCode.FAILED.number());
-            assertThat(rejected.err()).contains("already runs 16 commands");
+            assertThat(rejected.err()).contains("already runs 32 commands");
         } finally {
             for (SocketChannel channel : silent) {
                 try (channel) {

@@ -216,6 +216,14 @@ final class GroupClientTest {
     }
 
     @Test
+    void aLocalReplyWithoutAMessageIsEmpty() throws IOException {
+        ownServer = request -> CompletableFuture.completedFuture(
+                RaftClientReply.newBuilder().setRequest(request).setSuccess().build());
+
+        assertThat(propose(ByteString.EMPTY).size()).isZero();
+    }
+
+    @Test
     void aProposalWithoutALeaderEnds() {
         Writer.Log log = group.log(
                 () -> {

@@ -85,11 +85,13 @@ final class Receiver {
         }
     }
 
-    /** A prefetch may have any content. */
+    /** A prefetch may have any content. The parts of an S3 upload are hidden, and may wait for each other's workers. */
     private boolean mayBeArriving(Sha256 content) {
         return receiving.values().stream()
                 .map(PartialFiles.Open::entry)
-                .anyMatch(entry -> entry.sha256().equals(content) || entry.sizeBytes() == Arrival.UNKNOWN_SIZE);
+                .anyMatch(entry -> entry.sha256().equals(content)
+                        || entry.path().isHidden()
+                        || entry.sizeBytes() == Arrival.UNKNOWN_SIZE);
     }
 
     /** See {@link LocalFiles#prefetch}. */

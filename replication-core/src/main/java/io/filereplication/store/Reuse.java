@@ -63,7 +63,7 @@ final class Reuse {
     /** A concatenation that is not registered yet waits this long for its parts. */
     static final Duration PARTS_TIMEOUT = Duration.ofSeconds(5);
 
-    /** The wait for a part that no worker receives. It may be between two attempts, or the filter excludes it. */
+    /** The wait for a part that no worker receives. Its pull may be about to begin, or the filter excludes it. */
     static final Duration IDLE_PART_TIMEOUT = Duration.ofMillis(200);
 
     private static final Duration PARTS_POLL = Duration.ofMillis(20);

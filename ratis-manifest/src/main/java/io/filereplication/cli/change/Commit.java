@@ -162,8 +162,9 @@ public final class Commit {
             for (List<Operation> part = changes.next(); part != null; ) {
                 List<Operation> next = changes.next();
                 Submission.Outcome outcome;
-                try (Submission current = prepared != null ? prepared : begin(part, command);
-                        Progress progress = command.output.progress(command.streams)) {
+                try (Progress progress = command.output.progress(command.streams);
+                        Submission current =
+                                prepared != null && prepared.tryCommit(progress) ? prepared : begin(part, command)) {
                     current.commit(progress);
                     prepared = next != null && mayOverlap(part) && mayOverlap(next)
                             ? prepare(next, command, progress)

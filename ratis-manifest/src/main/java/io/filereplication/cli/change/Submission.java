@@ -59,6 +59,20 @@ final class Submission implements AutoCloseable {
         send(puts.size(), progress);
     }
 
+    /** Like {@link #commit}. Returns false if the node has dropped the change, as it does after some minutes without a file. */
+    boolean tryCommit(Progress progress) throws CommandFailure, IOException {
+        try {
+            commit(progress);
+            return true;
+        } catch (CommandFailure e) {
+            if (e.code() != ExitCode.NO_NODE) {
+                throw e;
+            }
+            close();
+            return false;
+        }
+    }
+
     private void send(int end, Progress progress) throws CommandFailure, IOException {
         for (int offered = sent; sent < end; sent++) {
             while (offered < end && client.mayOffer()) {

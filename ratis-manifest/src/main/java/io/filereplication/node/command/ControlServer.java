@@ -34,7 +34,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class ControlServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ControlServer.class);
-    static final int CONNECTIONS = 16;
+    /** Enough for 16 commands, because one that puts a tree has two. */
+    static final int CONNECTIONS = 32;
 
     private static final Duration AFTER_FAILURE = Duration.ofMillis(100);
     /** How often to check that the socket is still there. Programs that clean up temporary files delete sockets. */

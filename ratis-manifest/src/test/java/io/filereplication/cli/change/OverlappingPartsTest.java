@@ -125,4 +125,14 @@ class OverlappingPartsTest {
         }
         assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files are done", "no space");
     }
+
+    @Test
+    void aPartThatTheNodeHasDroppedMeanwhileBeginsAgain() throws Exception {
+        try (MessageChannel first = accept(0, PART_FILES)) {
+            accept(1, PART_FILES - 1).close();
+            first.send(DONE);
+            reject(accept(1, 0), "no space");
+        }
+        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files are done", "no space");
+    }
 }
