@@ -211,7 +211,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
           <!-- Many of these tests wait for elections. Those of the package "plugin" wait longest, so they begin early. -->
-          <forkCount>7</forkCount>
+          <forkCount>5</forkCount>
           <runOrder>reversealphabetical</runOrder>
         </configuration>
       </plugin>

@@ -64,7 +64,7 @@
             <configuration>
               <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
                    Less inlining makes the compiler cheaper. -->
-              <argLine>@{coverage.argLine} ${test.memory} -Xmn512m -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
+              <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
               <includes>
                 <include>**/simulation/*Test.java</include>

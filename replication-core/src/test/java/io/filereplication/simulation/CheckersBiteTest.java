@@ -71,7 +71,7 @@ final class CheckersBiteTest {
                     "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
                     "although it is registered",
-                    20),
+                    36),
             new Bug(
                     "what is in the way is moved away before there is anything in its place",
                     BrokenFiles::makesRoomFirst,
@@ -159,7 +159,7 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    381),
+                    569),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -203,7 +203,7 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    71),
+                    82),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
