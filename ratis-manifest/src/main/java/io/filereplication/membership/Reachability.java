@@ -43,6 +43,8 @@ public final class Reachability {
     /** Guarded by this object, like the fields of its values. */
     private final Map<NodeId, Peer> peers = new TreeMap<>();
 
+    private boolean hasSkippedRound;
+
     private static final class Port {
         int silentRounds;
         boolean hasResponded;
@@ -71,6 +73,14 @@ public final class Reachability {
 
         boolean isReached() {
             return raft.isReached() && data.isReached();
+        }
+
+        /** Returns true if both ports have responded in the last round, and the peer reports all {@code links}. */
+        boolean isWell(int links) {
+            return raft.silentRounds == 0
+                    && data.silentRounds == 0
+                    && obstacle == null
+                    && (report == null || report.links() == links);
         }
     }
 
@@ -104,11 +114,17 @@ public final class Reachability {
         this.onReturn = onReturn;
     }
 
-    /** Begins the next round. Call this once a second. */
+    /** Begins the next round. Call this once a second. While all links work, every other round is skipped, because probes are half of the work of an idle node. */
     public void probe() {
         Set<NodeId> others = voters.others();
         Map<NodeId, Peer> all;
         synchronized (this) {
+            hasSkippedRound = !hasSkippedRound
+                    && peers.keySet().equals(others)
+                    && peers.values().stream().allMatch(peer -> peer.isWell(others.size()));
+            if (hasSkippedRound) {
+                return;
+            }
             peers.keySet().retainAll(others);
             for (NodeId id : others) {
                 Peer peer = peers.computeIfAbsent(id, unknown -> new Peer());

@@ -34,6 +34,7 @@ final class SuccessionTest {
     private final Random random = new Random(1);
     private int leader = 1;
     private boolean transfersFail;
+    private int probes;
 
     enum Port {
         RAFT,
@@ -67,6 +68,7 @@ final class SuccessionTest {
         }
 
         private CompletableFuture<Node> connect(NodeId voter, Port port) {
+            probes++;
             return blocked.contains(new Route(self, number(voter), port))
                     ? CompletableFuture.failedFuture(new IOException("refused"))
                     : CompletableFuture.completedFuture(nodes.get(number(voter)));
@@ -160,7 +162,7 @@ final class SuccessionTest {
         block(2, 1, port);
         block(3, 1, port);
 
-        pass(8);
+        pass(9);
         assertThat(leader).isNotEqualTo(1);
         pass(100);
 
@@ -170,6 +172,20 @@ final class SuccessionTest {
         blocked.clear();
         pass(3);
         assertThat(problems(1)).isEmpty();
+    }
+
+    @Test
+    void votersSkipEveryOtherRoundOnlyWhileAllLinksWork() {
+        start(3);
+        probes = 0;
+        pass(10);
+        assertThat(probes).isEqualTo(5 * 12);
+
+        block(2, 3, Port.DATA);
+        pass(10);
+        probes = 0;
+        pass(10);
+        assertThat(probes).isEqualTo(10 * 12);
     }
 
     @Test
