@@ -113,6 +113,8 @@ public class TestCluster implements AutoCloseable {
         RaftProperties properties = new RaftProperties();
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1, TimeUnit.SECONDS));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
+        // A leader spins until a follower that is down counts as slow.
+        properties.set(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
         // Small segments, because Ratis can purge only closed ones.
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("4KB"));
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
@@ -123,7 +125,7 @@ public class TestCluster implements AutoCloseable {
     /** Settings with which a plain Ratis server takes a snapshot after so many entries, and purges its log up to the snapshot at once. */
     public static RaftProperties propertiesWithSnapshots(long entries) {
         RaftProperties properties = properties();
-        RaftServerConfigKeys.Rpc.setSlownessTimeout(properties, TimeDuration.ONE_SECOND);
+
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, entries);
         RaftServerConfigKeys.Snapshot.setTriggerWhenStopEnabled(properties, false); // as if the process was killed

@@ -431,7 +431,7 @@ class FileReplicationNodeTest {
             RaftProperties effective = node.server().getProperties();
             assertThat(RaftServerConfigKeys.Rpc.timeoutMin(effective)).isEqualTo(TimeDuration.ONE_SECOND);
             assertThat(RaftServerConfigKeys.Rpc.slownessTimeout(effective).toLong(TimeUnit.MILLISECONDS))
-                    .isEqualTo(1_000);
+                    .isEqualTo(100);
             assertThat(RaftServerConfigKeys.Rpc.timeoutMax(effective))
                     .isEqualTo(TimeDuration.valueOf(2, TimeUnit.SECONDS));
         }
