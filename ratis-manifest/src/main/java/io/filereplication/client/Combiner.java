@@ -114,9 +114,7 @@ final class Combiner {
             deferred.add(outcome);
             run = beginIfDue();
         }
-        if (run != null && run.batch().proposals.isEmpty()) {
-            log(run); // only flushes the writer
-        } else if (run != null) {
+        if (run != null) {
             scheduler.executeSoon(() -> hold(run));
         }
     }
@@ -140,6 +138,13 @@ final class Combiner {
 
     private @Nullable Run beginIfDue() {
         if (waiting() < next.awaited) {
+            return null;
+        }
+        if (next.proposals.isEmpty()) {
+            // These changes share only their log entry, and the writer does that without a wait.
+            next = new Batch(1);
+            deferred.clear();
+            writer.flush();
             return null;
         }
         // A full batch does not wait for this one.
@@ -196,8 +201,8 @@ final class Combiner {
             outcomes.addAll(deferred);
             deferred.clear();
             // Counted now, because a caller can return before the end of its batch.
-            // A log entry alone is not worth a wait, which would slow a program that writes in bursts.
-            callers = outcomes.size() > 1 && !run.batch().proposals.isEmpty() ? waiting() + outcomes.size() : 1;
+
+            callers = outcomes.size() > 1 ? waiting() + outcomes.size() : 1;
         }
         writer.flush();
         var unused = all(outcomes).whenComplete((all, failure) -> end(run, callers));
