@@ -1,10 +1,13 @@
 package io.filereplication;
 
 import java.nio.charset.CharacterCodingException;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Key-value pairs that an application attaches to a file, for example database, measurement or partition time.
@@ -34,8 +37,9 @@ public record Attributes(SortedMap<String, String> asMap) {
         }
         int total = 0;
         for (Map.Entry<String, String> attribute : asMap.entrySet()) {
-            total += bytes("key", attribute.getKey(), 1, MAX_KEY_BYTES);
-            total += bytes("value of " + Utf8.printable(attribute.getKey()), attribute.getValue(), 0, MAX_VALUE_BYTES);
+            total += bytes(() -> "key", attribute.getKey(), 1, MAX_KEY_BYTES);
+            total += bytes(
+                    () -> "value of " + Utf8.printable(attribute.getKey()), attribute.getValue(), 0, MAX_VALUE_BYTES);
         }
         if (total > MAX_TOTAL_BYTES) {
             throw new IllegalArgumentException(
@@ -58,18 +62,29 @@ public record Attributes(SortedMap<String, String> asMap) {
         return map.isEmpty() ? NONE : new Attributes(new TreeMap<>(map));
     }
 
-    private static int bytes(String what, String text, int min, int max) {
+    private static int bytes(Supplier<String> what, String text, int min, int max) {
         try {
             int bytes = Utf8.encode(text).length;
             if (bytes < min || bytes > max) {
-                throw new IllegalArgumentException("Attribute " + what + " '" + Utf8.printable(text) + "' has " + bytes
-                        + " UTF-8 bytes, allowed are " + min + " to " + max);
+                throw new IllegalArgumentException("Attribute " + what.get() + " '" + Utf8.printable(text) + "' has "
+                        + bytes + " UTF-8 bytes, allowed are " + min + " to " + max);
             }
             return bytes;
         } catch (CharacterCodingException e) {
             throw new IllegalArgumentException(
-                    "Attribute " + what + " '" + Utf8.printable(text) + "' is not well-formed Unicode", e);
+                    "Attribute " + what.get() + " '" + Utf8.printable(text) + "' is not well-formed Unicode", e);
         }
+    }
+
+    @Override
+    public final boolean equals(@Nullable Object other) {
+        return other instanceof Attributes that && asMap.equals(that.asMap);
+    }
+
+    /** The hash code of the map would unpack it. */
+    @Override
+    public final int hashCode() {
+        return Arrays.hashCode(packed());
     }
 
     public boolean isEmpty() {

@@ -73,6 +73,8 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
     private static final Backoff RETRIES = new Backoff(Duration.ofMillis(10), Duration.ofMillis(100));
 
     private static final long LEADER_POLL_MILLIS = 10;
+    /** Longer than most commits, which then cause no poll. */
+    private static final long REPLY_POLL_MILLIS = 50;
     /** A timeout replaces a connection that has had no reply for this long. Grows with each replacement, until a reply comes. */
     private static final Backoff SILENCE = new Backoff(Duration.ofSeconds(3), Duration.ofSeconds(12));
 
@@ -220,7 +222,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             throws IOException, InterruptedException {
         while (true) {
             try {
-                return reply.get(LEADER_POLL_MILLIS, TimeUnit.MILLISECONDS);
+                return reply.get(REPLY_POLL_MILLIS, TimeUnit.MILLISECONDS);
             } catch (ExecutionException e) {
                 throw IOUtils.toIOException(e);
             } catch (TimeoutException e) {

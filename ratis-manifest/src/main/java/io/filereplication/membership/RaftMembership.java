@@ -42,7 +42,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     /** A node that wants to join. Files are not exchanged with it yet, but it proves the secret at this address. */
     private volatile @Nullable RaftPeer guest;
 
-    private record Seen(RaftConfiguration configuration, Set<NodeId> members) {}
+    private record Seen(@Nullable RaftConfiguration configuration, Set<NodeId> members, Set<NodeId> voters) {}
 
     public RaftMembership(Supplier<@Nullable RaftServer> server, RaftGroupId group, Collection<RaftPeer> addresses) {
         this.server = server;
@@ -52,21 +52,28 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     @Override
     public Set<NodeId> members() {
-        RaftConfiguration configuration = configuration();
-        if (configuration == null) {
-            return Set.of();
-        }
-        Seen seen = last;
-        if (seen == null || seen.configuration() != configuration) {
-            seen = new Seen(configuration, membersOf(configuration));
-            last = seen;
-        }
-        return seen.members();
+        return seen().members();
     }
 
     @Override
     public Set<NodeId> voters() {
-        return peers(RaftPeerRole.FOLLOWER).stream().map(RaftIds::nodeId).collect(Collectors.toUnmodifiableSet());
+        return seen().voters();
+    }
+
+    private Seen seen() {
+        RaftConfiguration configuration = configuration();
+        if (configuration == null) {
+            return new Seen(null, Set.of(), Set.of());
+        }
+        Seen seen = last;
+        if (seen == null || seen.configuration() != configuration) {
+            Set<NodeId> voters = configuration.getCurrentPeers(RaftPeerRole.FOLLOWER).stream()
+                    .map(RaftIds::nodeId)
+                    .collect(Collectors.toUnmodifiableSet());
+            seen = new Seen(configuration, membersOf(configuration), voters);
+            last = seen;
+        }
+        return seen;
     }
 
     /** Returns true if the log's committed entries make {@code id} a member. */

@@ -24,7 +24,7 @@ public record Backoff(Duration first, Duration max) {
 
     /** The pause that follows {@code previous}, which is zero before the first pause. */
     public Duration after(Duration previous) {
-        if (previous.compareTo(max.dividedBy(2)) > 0) {
+        if (previous.compareTo(max.minus(previous)) > 0) {
             return max;
         }
         Duration doubled = previous.plus(previous);

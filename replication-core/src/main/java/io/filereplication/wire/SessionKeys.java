@@ -3,9 +3,10 @@ package io.filereplication.wire;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
 import javax.crypto.spec.SecretKeySpec;
 
-/** The keys of one session, one for each kind of message. Immutable; never printed. */
+/** The keys of one session, one for each kind of message. Thread-safe; never printed. */
 final class SessionKeys {
     static final List<MessageKind> KINDS = List.of(
             MessageKind.REQUEST,
@@ -21,13 +22,16 @@ final class SessionKeys {
 
     private final Map<MessageKind, SecretKeySpec> keys;
 
+    /** Never used, only copied, which is cheaper than finding a provider. */
+    private final Map<MessageKind, Tagger> fresh = new ConcurrentHashMap<>();
+
     SessionKeys(Map<MessageKind, SecretKeySpec> keys) {
         this.keys = keys;
     }
 
     /** Creates a new tagger for this kind. */
     Tagger tagger(MessageKind kind) {
-        return new Tagger(key(kind));
+        return fresh.computeIfAbsent(kind, first -> new Tagger(key(kind))).copy();
     }
 
     /** The key of this kind, which must be one of {@link #KINDS}. */

@@ -12,15 +12,31 @@ import javax.crypto.spec.SecretKeySpec;
 final class Tagger {
     static final String ALGORITHM = "HmacSHA256";
 
+    private final SecretKeySpec key;
     private final Mac mac;
     private final byte[] computed = new byte[Protocol.TAG_BYTES];
 
     Tagger(SecretKeySpec key) {
+        this.key = key;
         try {
             mac = Mac.getInstance(ALGORITHM);
             mac.init(key);
         } catch (NoSuchAlgorithmException | InvalidKeyException e) {
             throw new IllegalStateException("This Java has no " + ALGORITHM, e);
+        }
+    }
+
+    private Tagger(SecretKeySpec key, Mac mac) {
+        this.key = key;
+        this.mac = mac;
+    }
+
+    /** Returns another tagger with this key. No bytes may have been added to this one. */
+    Tagger copy() {
+        try {
+            return new Tagger(key, (Mac) mac.clone());
+        } catch (CloneNotSupportedException e) {
+            return new Tagger(key);
         }
     }
 
