@@ -91,6 +91,7 @@ public final class PutFloorMain extends BaseStateMachine {
     /** By the names of a batch. Completes when its files are durable here. */
     private final Map<String, CompletableFuture<Boolean>> kept = new ConcurrentHashMap<>();
 
+    @SuppressWarnings("ArrayRecordComponent") // Never compared.
     private record Put(String name, byte[] bytes, Channel channel) {}
 
     public static void main(String[] args) throws Exception {

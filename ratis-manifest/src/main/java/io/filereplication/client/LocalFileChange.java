@@ -58,7 +58,7 @@ final class LocalFileChange implements FileChange {
     private static final int MIN_COPY_BYTES = 8 * 1024;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
-    private static final Duration SUPERSEDED_POLL = Duration.ofMillis(500);
+
     /** A commit waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
     private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
 
@@ -403,7 +403,7 @@ final class LocalFileChange implements FileChange {
         try {
             propose(change, condition, done);
             submitted = true;
-            pending.track(toString(), done);
+            pending.track(this, done);
         } finally {
             if (!submitted) {
                 release();
@@ -539,13 +539,12 @@ final class LocalFileChange implements FileChange {
             FileEntry entry = entry(put, new Lsn(result.at().index(), ordinal++), result);
             CompletableFuture<FileEntry> here = unawaited.contains(put.path())
                     ? CompletableFuture.completedFuture(entry)
-                    : node.puller().awaitLocal(put.path(), entry.contentLsn());
+                    : node.puller().awaitPut(entry);
             if (!entry.contentLsn().equals(entry.lsn()) || !entry.createdAt().equals(millis(put.createdAt()))) {
                 // The path already had this content, so the puller gets no event. If the file is missing here, the
                 // puller can use these bytes.
                 node.puller().enqueue(entry);
             }
-            completeIfSuperseded(entry, here);
             entries.add(entry);
             published.add(here);
         }
@@ -586,22 +585,6 @@ final class LocalFileChange implements FileChange {
     /** Truncates to milliseconds, as the log does. */
     private static Instant millis(Instant time) {
         return Instant.ofEpochMilli(time.toEpochMilli());
-    }
-
-    /** Also completes {@code here} if {@code entry} was deleted or replaced before it was published, or if this node does not want the file. */
-    private void completeIfSuperseded(FileEntry entry, CompletableFuture<FileEntry> here) {
-        if (here.isDone()) {
-            return;
-        }
-        FileEntry now = node.manifest().get(entry.path());
-        boolean isWanted = now != null
-                && now.version().equals(entry.version())
-                && node.puller().wants(now);
-        if (!isWanted) {
-            var unused = here.completeAsync(() -> entry, node.scheduler()::executeSoon);
-        } else {
-            node.scheduler().schedule(SUPERSEDED_POLL, () -> completeIfSuperseded(entry, here));
-        }
     }
 
     /** Releases the kept bytes when the outcome is known. Bytes of registered files stay until they are published; others are deleted. */

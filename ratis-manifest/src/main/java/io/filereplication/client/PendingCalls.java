@@ -15,7 +15,7 @@ final class PendingCalls {
     private volatile boolean closed;
 
     /** Registers {@code future}, so that it fails if this node is closed before it completes. */
-    void track(String what, CompletableFuture<?> future) {
+    void track(Object what, CompletableFuture<?> future) {
         Runnable abort = () -> future.completeExceptionally(
                 new OutcomeUnknownException("this node was closed: " + what, new CompletableFuture<>()));
         aborts.add(abort);

@@ -5,6 +5,7 @@ import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.snapshot.OfferFilter;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
@@ -30,8 +31,6 @@ public final class LeaderCheck implements OfferFilter {
     /** A snapshot may be newer than the last heartbeat. The leader sends several heartbeats in this time to a follower that waits. */
     private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(2);
 
-    private static final Duration POLL_INTERVAL = Duration.ofMillis(50);
-
     private final Histories histories;
     private final Scheduler scheduler;
 
@@ -41,6 +40,7 @@ public final class LeaderCheck implements OfferFilter {
     private @Nullable CompletableFuture<Optional<String>> leaderHistory;
 
     private volatile boolean isLeaderSilent;
+    private volatile CompletableFuture<Void> nextHeartbeat = new CompletableFuture<>();
 
     private record Leader(NodeId id, long term, long commitIndex) {
         boolean is(NodeId other, long otherTerm) {
@@ -78,6 +78,9 @@ public final class LeaderCheck implements OfferFilter {
             }
         }
         leader = new Leader(id, term, commitIndex);
+        CompletableFuture<Void> awaited = nextHeartbeat;
+        nextHeartbeat = new CompletableFuture<>();
+        awaited.complete(null);
     }
 
     private synchronized @Nullable Leader leader() {
@@ -154,9 +157,9 @@ public final class LeaderCheck implements OfferFilter {
             }
         }
         SnapshotId newest = offers.get(0).id();
-        long deadline = scheduler.nanoTime() + HEARTBEAT_TIMEOUT.toNanos();
-        while (!covers(newest) && scheduler.nanoTime() - deadline < 0) {
-            scheduler.sleep(POLL_INTERVAL);
+        Deadline deadline = new Deadline(scheduler, HEARTBEAT_TIMEOUT);
+        for (var heartbeat = nextHeartbeat; !covers(newest) && !deadline.isOver(); heartbeat = nextHeartbeat) {
+            scheduler.await(heartbeat, deadline.left());
         }
         if (!required.equals(requiredHistory())) {
             return Result.reject("has a snapshot, but the leader has changed");

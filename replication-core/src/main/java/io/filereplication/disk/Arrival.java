@@ -8,6 +8,9 @@ import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -15,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * The verified beginning of a partial file, which other members may fetch while the rest arrives. The bytes are not durable, and only the
  * last chunk is compared with the manifest, so an arrival is never shown to a reader and never counts as a copy.
  *
- * <p>Serving threads poll the partial file, so the receiving worker never waits for them. If chunks were handed over in memory, a slow
+ * <p>Serving threads read the partial file, so the receiving worker never waits for them. If chunks were handed over in memory, a slow
  * reader would hold them.
  *
  * <p>Thread-safe. The receiving worker writes, and serving threads read.
@@ -38,6 +41,8 @@ public final class Arrival {
 
     private volatile boolean isClosed;
     private volatile boolean isDoubted;
+    private final AtomicReference<CompletableFuture<Void>> nextChange =
+            new AtomicReference<>(new CompletableFuture<>());
 
     /** Offers the file {@code place}, without verified bytes so far. */
     public Arrival(Disk disk, String place, long sizeBytes, Predicate<NodeId> isFor) {
@@ -61,6 +66,16 @@ public final class Arrival {
         }
         digests.add(hasher.digestSoFar());
         verifiedBytes = position;
+        changed();
+    }
+
+    /** Completes at the next change of this object. Get it before reading the state. Only for waiting, because callbacks would run on the receiver. */
+    public CompletableFuture<?> nextChange() {
+        return Objects.requireNonNull(nextChange.get());
+    }
+
+    private void changed() {
+        nextChange.getAndSet(new CompletableFuture<>()).complete(null);
     }
 
     public long verifiedBytes() {
@@ -72,11 +87,13 @@ public final class Arrival {
         truncations++;
         verifiedBytes = 0;
         digests.clear();
+        changed();
     }
 
     /** Records that no more bytes will come. */
     public void close() {
         isClosed = true;
+        changed();
     }
 
     /** Returns true once the partial file is closed. It may be a kept file then. */
@@ -87,6 +104,7 @@ public final class Arrival {
     /** Stops the relaying, because a peer got other bytes than those that were written. */
     public void doubt() {
         isDoubted = true;
+        changed();
     }
 
     public boolean isDoubted() {
@@ -117,6 +135,10 @@ public final class Arrival {
 
         public long verifiedBytes() {
             return verifiedBytes;
+        }
+
+        public Arrival arrival() {
+            return Arrival.this;
         }
 
         /** Returns true if the bytes were withdrawn, or if the rest will not come. */

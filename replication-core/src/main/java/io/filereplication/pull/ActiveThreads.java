@@ -4,6 +4,7 @@ import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -13,7 +14,6 @@ import org.slf4j.LoggerFactory;
  */
 final class ActiveThreads {
     private static final Logger LOG = LoggerFactory.getLogger(ActiveThreads.class);
-    private static final Duration POLL_INTERVAL = Duration.ofMillis(2);
 
     /** An interruptible task. */
     @FunctionalInterface
@@ -25,6 +25,9 @@ final class ActiveThreads {
     private final Scheduler scheduler;
     /** The reentry count of each thread. A simulation runs other tasks inside a sleeping one, so a thread may enter several times. */
     private final Map<Thread, Integer> depths = new LinkedHashMap<>();
+
+    /** The threads that {@link #close} waits for. */
+    private final Map<Thread, CompletableFuture<Void>> awaited = new LinkedHashMap<>();
 
     private boolean closed;
 
@@ -55,40 +58,37 @@ final class ActiveThreads {
     }
 
     private synchronized void exit() {
-        depths.computeIfPresent(Thread.currentThread(), (thread, depth) -> depth == 1 ? null : depth - 1);
+        Thread self = Thread.currentThread();
+        boolean isLast = depths.computeIfPresent(self, (thread, depth) -> depth == 1 ? null : depth - 1) == null;
         if (closed) {
             Thread.interrupted(); // ours; the thread's next task belongs to somebody else
+            CompletableFuture<Void> left = isLast ? awaited.remove(self) : null;
+            if (left != null) {
+                left.complete(null);
+            }
         }
     }
 
     /** Rejects further work, interrupts the running threads and waits for them, except for the calling thread. */
     void close(Duration timeout) {
         Thread self = Thread.currentThread();
+        CompletableFuture<Void> left;
         synchronized (this) {
             closed = true;
             for (Thread thread : depths.keySet()) {
                 if (thread != self) {
                     thread.interrupt();
+                    awaited.putIfAbsent(thread, new CompletableFuture<>());
                 }
             }
+            left = CompletableFuture.allOf(awaited.values().toArray(CompletableFuture[]::new));
         }
-        long deadline = scheduler.nanoTime() + timeout.toNanos();
         try {
-            while (othersThan(self) > 0) {
-                if (deadline - scheduler.nanoTime() <= 0) {
-                    LOG.warn("{}: {} workers are still running {} after close", owner, othersThan(self), timeout);
-                    return;
-                }
-                // Sleep in the scheduler, not on a monitor: a simulation runs the other threads only during such a
-                // sleep.
-                scheduler.sleep(POLL_INTERVAL);
+            if (!scheduler.await(left, timeout)) {
+                LOG.warn("{}: workers are still running {} after close", owner, timeout);
             }
         } catch (InterruptedException e) {
             self.interrupt();
         }
-    }
-
-    private synchronized int othersThan(Thread self) {
-        return depths.containsKey(self) ? depths.size() - 1 : depths.size();
     }
 }

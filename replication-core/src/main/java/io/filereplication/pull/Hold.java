@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
@@ -23,9 +24,8 @@ final class Hold {
     boolean isRunning;
     /** True once its put is committed. The next put needs a hash of its own. */
     boolean isRegistered;
-    /** Null until the pull is done with this request. */
-    @Nullable
-    Outcome outcome;
+    /** Completes when the pull is done with this request. */
+    final CompletableFuture<Outcome> ended = new CompletableFuture<>();
 
     /**
      * The end of a hold.
@@ -40,7 +40,13 @@ final class Hold {
         this.requestedNanos = nowNanos;
     }
 
+    @Nullable
+    Outcome outcome() {
+        return ended.getNow(null);
+    }
+
     Job.@Nullable Verdict verdict() {
+        Outcome outcome = outcome();
         return outcome == null ? null : outcome.verdict();
     }
 

@@ -11,7 +11,6 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
-import io.filereplication.time.Backoff;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -20,6 +19,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -43,7 +43,6 @@ final class HoldRequests {
     /** A response waits this long for its batches, which spares the polls on a fast link. */
     private static final Duration BATCH_WAIT = Duration.ofMillis(500);
 
-    private static final Backoff BATCH_POLL = new Backoff(Duration.ofMillis(1), Duration.ofMillis(4));
     /** The hash for a put that is never registered serves other puts of the same file for this long. */
     private static final Duration VERIFIED_TIMEOUT = Duration.ofHours(1);
 
@@ -154,7 +153,7 @@ final class HoldRequests {
             if (hold == null) {
                 continue;
             }
-            Hold.Outcome outcome = hold.outcome;
+            Hold.Outcome outcome = hold.outcome();
             if (outcome == null) {
                 hold.requestedNanos = now;
                 item.hold = hold;
@@ -169,11 +168,13 @@ final class HoldRequests {
 
     /** A put of registered content leaves the entry its origin, which keeps the file despite its filter. */
     private boolean willKeep(FileEntry entry) {
+        if (parts.selection().wants(entry)) {
+            return true;
+        }
         FileEntry present = parts.manifest().get(entry.path());
-        return parts.selection().wants(entry)
-                || (present != null
-                        && present.hasContentOf(entry)
-                        && parts.selection().isOwn(present));
+        return present != null
+                && present.hasContentOf(entry)
+                && parts.selection().isOwn(present);
     }
 
     private void promise(List<Item> items, boolean mayLink) {
@@ -214,18 +215,13 @@ final class HoldRequests {
     }
 
     private void awaitBatches(List<Item> items) throws InterruptedException {
-        List<Hold> batch = items.stream()
+        CompletableFuture<?>[] batch = items.stream()
                 .filter(Item::isSmall)
                 .map(item -> item.hold)
                 .filter(Objects::nonNull)
-                .toList();
-        long begun = parts.nanoTime();
-        Duration pause = Duration.ZERO;
-        while (owner.read(() -> batch.stream().anyMatch(hold -> hold.outcome == null))
-                && parts.nanoTime() - begun < BATCH_WAIT.toNanos()) {
-            pause = BATCH_POLL.after(pause);
-            parts.scheduler().sleep(pause);
-        }
+                .map(hold -> hold.ended)
+                .toArray(CompletableFuture[]::new);
+        parts.scheduler().await(CompletableFuture.allOf(batch), BATCH_WAIT);
     }
 
     /** Decides the response on the owner. The result may need I/O, so the thread of the request evaluates it. */
@@ -239,7 +235,7 @@ final class HoldRequests {
         if (hold == null) {
             return () -> fetching(item, null); // the pull of the registered file runs
         }
-        Hold.Outcome outcome = hold.outcome;
+        Hold.Outcome outcome = hold.outcome();
         if (outcome != null) {
             HoldAnswer last = lastResponse(hold, outcome);
             return () -> last;

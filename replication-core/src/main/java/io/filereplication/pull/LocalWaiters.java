@@ -4,13 +4,16 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import java.util.ArrayList;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Futures that complete when a file arrives on this node. A cancelled future is removed. Thread-safe.
@@ -18,10 +21,11 @@ import java.util.concurrent.Executor;
  * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other waiters.
  */
 final class LocalWaiters {
-    private record Waiter(Lsn atLeast, CompletableFuture<FileEntry> future) {}
+    /** {@code put} is null if the waiter goes on waiting after its version is gone. */
+    private record Waiter(Lsn atLeast, @Nullable FileEntry put, CompletableFuture<FileEntry> future) {}
 
     private final Executor executor;
-    private final Map<FilePath, List<Waiter>> waiting = new LinkedHashMap<>();
+    private final Map<FilePath, Set<Waiter>> waiting = new LinkedHashMap<>();
     private boolean closed;
 
     /** Futures complete on {@code executor}, so their callbacks do not run on the thread that reports the file. The executor must accept every task. */
@@ -31,44 +35,68 @@ final class LocalWaiters {
 
     /** Completes when {@code path} has a file of version {@code atLeast} or newer here. */
     CompletableFuture<FileEntry> await(FilePath path, Lsn atLeast) {
+        return await(path, atLeast, null);
+    }
+
+    /** The same for the version of {@code put}, which {@link #endOutdated} completes too. */
+    CompletableFuture<FileEntry> await(FileEntry put) {
+        return await(put.path(), put.contentLsn(), put);
+    }
+
+    private CompletableFuture<FileEntry> await(FilePath path, Lsn atLeast, @Nullable FileEntry put) {
         CompletableFuture<FileEntry> future = new CompletableFuture<>();
+        Waiter waiter = new Waiter(atLeast, put, future);
         synchronized (this) {
             if (closed) {
                 return CompletableFuture.failedFuture(new CancellationException("The puller is closed"));
             }
-            waiting.computeIfAbsent(path, p -> new ArrayList<>(1)).add(new Waiter(atLeast, future));
+            waiting.computeIfAbsent(path, p -> new LinkedHashSet<>()).add(waiter);
         }
-        CompletableFuture<FileEntry> unused = future.whenComplete((entry, error) -> forget(path, future));
+        CompletableFuture<FileEntry> unused = future.whenComplete((entry, error) -> forget(path, waiter));
         return future;
     }
 
     /** Completes the waiters for the version of {@code entry} and for older versions. */
     void arrived(FileEntry entry) {
-        List<Waiter> served = new ArrayList<>();
-        synchronized (this) {
-            List<Waiter> waiters = waiting.get(entry.path());
-            if (waiters == null) {
-                return;
-            }
-            for (Iterator<Waiter> each = waiters.iterator(); each.hasNext(); ) {
-                Waiter waiter = each.next();
-                if (!waiter.atLeast().isAfter(entry.contentLsn())) {
-                    each.remove();
-                    served.add(waiter);
-                }
-            }
-            if (waiters.isEmpty()) {
-                waiting.remove(entry.path());
+        for (Waiter waiter : waitersOf(entry.path())) {
+            if (!waiter.atLeast().isAfter(entry.contentLsn())) {
+                complete(waiter, entry);
             }
         }
-        served.forEach(waiter -> waiter.future().completeAsync(() -> entry, executor));
     }
 
-    private synchronized void forget(FilePath path, CompletableFuture<FileEntry> future) {
-        List<Waiter> waiters = waiting.get(path);
-        if (waiters != null && waiters.removeIf(waiter -> waiter.future() == future) && waiters.isEmpty()) {
+    /** Completes the puts of this path whose file will not come. */
+    void endOutdated(FilePath path, Predicate<FileEntry> willCome) {
+        for (Waiter waiter : waitersOf(path)) {
+            if (waiter.put() != null && !willCome.test(waiter.put())) {
+                complete(waiter, waiter.put());
+            }
+        }
+    }
+
+    private void complete(Waiter waiter, FileEntry entry) {
+        if (forget(entry.path(), waiter)) {
+            var unused = waiter.future().completeAsync(() -> entry, executor);
+        }
+    }
+
+    synchronized List<FilePath> paths() {
+        return List.copyOf(waiting.keySet());
+    }
+
+    private synchronized List<Waiter> waitersOf(FilePath path) {
+        return List.copyOf(waiting.getOrDefault(path, Set.of()));
+    }
+
+    private synchronized boolean forget(FilePath path, Waiter waiter) {
+        Set<Waiter> waiters = waiting.get(path);
+        if (waiters == null || !waiters.remove(waiter)) {
+            return false;
+        }
+        if (waiters.isEmpty()) {
             waiting.remove(path);
         }
+        return true;
     }
 
     /** Cancels all waiting futures. */

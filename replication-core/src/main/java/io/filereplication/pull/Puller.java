@@ -38,8 +38,6 @@ import org.slf4j.LoggerFactory;
 public final class Puller implements ManifestListener, StoreHost.Wanted, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
 
-    private static final Duration DRAIN_POLL = Duration.ofMillis(5);
-
     private enum Life {
         NEW,
         STARTED,
@@ -137,7 +135,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public void close() {
         if (life.getAndSet(Life.CLOSED) != Life.CLOSED) {
             announcements.close();
-            owner.close(readiness::close);
+            owner.close(() -> {
+                readiness.close();
+                pulls.whenAtRest().complete(null);
+            });
             pulls.prefetches.close();
             parts.waiters().close();
         }
@@ -172,7 +173,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
         // The store must know the deleted entries and the change before anything is removed or published.
-        files.deregistered(deletes, puts);
+        if (!deletes.isEmpty()) {
+            files.deregistered(deletes, puts);
+        }
         boolean removesNow = isPulling() && !follow(puts, deletes);
         readiness.postChange(() -> {
             for (FileEntry deleted : deletes) {
@@ -230,6 +233,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public void replaced() {
         changes.compare();
         readiness.postSnapshot(scans::restart);
+        owner.work(() -> parts.waiters().paths().forEach(parts::endOutdatedPuts));
     }
 
     /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
@@ -289,15 +293,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @return true if no pull is running any more
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        long begun = parts.nanoTime();
         pause();
-        while (!owner.read(pulls::isAtRest)) {
-            if (parts.nanoTime() - begun >= timeout.toNanos()) {
-                return false;
-            }
-            parts.scheduler().sleep(DRAIN_POLL);
-        }
-        return true;
+        return parts.scheduler().await(owner.call(pulls::whenAtRest), timeout);
     }
 
     /** Ends {@link #pause()} and {@link #drain}. Never blocks. */
@@ -333,6 +330,16 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (entry != null && files.isPublished(entry)) {
             parts.waiters().arrived(entry);
         }
+        return future;
+    }
+
+    /** Like {@link #awaitLocal} for an entry that is applied here. Also completes if it is replaced, deleted or excluded before it is published. */
+    public CompletableFuture<FileEntry> awaitPut(FileEntry entry) {
+        CompletableFuture<FileEntry> future = parts.waiters().await(entry);
+        if (files.isPublished(entry)) {
+            parts.waiters().arrived(entry);
+        }
+        parts.endOutdatedPuts(entry.path());
         return future;
     }
 

@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -94,6 +95,7 @@ final class Pulls {
     private boolean isChangeRetryScheduled;
     private Life life = Life.REPLAYING;
     private boolean isPaused;
+    private CompletableFuture<Void> atRest = CompletableFuture.completedFuture(null);
 
     private enum Life {
         /** The manifest may be older than the files. Nothing is queued, so the replay fetches no file that a later entry deletes. */
@@ -284,7 +286,7 @@ final class Pulls {
         }
         Hold hold = new Hold(entry, parts.nanoTime());
         if (isStopped() || queue.holds(PullQueue.isSmall(entry)).size() >= MAX_HOLDS) {
-            hold.outcome = new Hold.Outcome(null, null, parts.nanoTime());
+            hold.ended.complete(new Hold.Outcome(null, null, parts.nanoTime()));
         } else {
             Queued queued = new Queued(Purpose.HOLD, queue.tail(), parts.nanoTime(), entry.originNodeId(), hold);
             become(waiting == null ? create(entry, Occasion.HOLD) : waiting, queued, "another member requests it");
@@ -327,6 +329,9 @@ final class Pulls {
         }
         members.startWork();
         prefetches.startWork();
+        if (!atRest.isDone() && isAtRest()) {
+            atRest.complete(null);
+        }
     }
 
     /** A paused node still hashes, because it must not serve a doubtful file. No fetch starts while too many kept files wait. */
@@ -418,7 +423,7 @@ final class Pulls {
         Hold hold = running.hold();
         String reason = result.reason();
         if (hold != null) {
-            hold.outcome = new Hold.Outcome(result.verdict(), result.promise(), parts.nanoTime());
+            hold.ended.complete(new Hold.Outcome(result.verdict(), result.promise(), parts.nanoTime()));
             afterHold(pull, reason);
             return;
         }
@@ -704,6 +709,7 @@ final class Pulls {
     FileEntry endOutdated(FilePath path) {
         FileEntry registered = parts.manifest().get(path);
         FileEntry wanted = registered != null && parts.selection().wants(registered) ? registered : null;
+        parts.endOutdatedPuts(path);
         boolean foundByScan = false;
         for (Pull pull : pullsOf(path)) {
             if (pull.hasVersion() && !isNeeded(pull.entry, wanted)) {
@@ -782,8 +788,8 @@ final class Pulls {
         }
         if (hold != null && hold == pull.hold()) {
             hold.isRunning = next instanceof Running;
-        } else if (hold != null && hold.outcome == null) {
-            hold.outcome = new Hold.Outcome(null, null, parts.nanoTime());
+        } else if (hold != null) {
+            hold.ended.complete(new Hold.Outcome(null, null, parts.nanoTime()));
         }
         readiness.update(pull);
     }
@@ -827,8 +833,15 @@ final class Pulls {
 
     /** Returns true if no registered file is being fetched or published. */
     boolean isAtRest() {
-        return owner.isClosed()
-                || (queue.workers(Purpose.FETCH) == 0 && awaitingSwitch.isEmpty() && !publishing.isBusy());
+        return queue.workers(Purpose.FETCH) == 0 && awaitingSwitch.isEmpty() && !publishing.isBusy();
+    }
+
+    /** Completes after the next event that leaves the pulls at rest. */
+    CompletableFuture<Void> whenAtRest() {
+        if (atRest.isDone() && !owner.isClosed()) {
+            atRest = new CompletableFuture<>();
+        }
+        return atRest;
     }
 
     /** The number of small or large files that a scan may add now. */

@@ -12,6 +12,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.store.FileSource;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.RefusalCode;
@@ -25,7 +26,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -41,11 +41,9 @@ final class FileSender {
     private static final int MAX_REPORTED = 1_024;
     private static final long QUIET_NANOS = TimeUnit.MINUTES.toNanos(1);
     /** A relay gives up a request if it has received no chunk for this long. */
-    private static final long RELAY_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
-
-    private static final long MIN_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
-    /** The end of a chain waits long for its first chunk. Without this limit, each hop would multiply that wait. */
-    private static final long MAX_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+    private static final Duration RELAY_TIMEOUT = Duration.ofSeconds(10);
+    /** The end of a direct write causes no event. */
+    private static final Duration WRITE_POLL = Duration.ofMillis(4);
 
     private final FileSource files;
     private final Predicate<WantedRange> isHashedSoon;
@@ -116,7 +114,7 @@ final class FileSender {
                                     : RefusalCode.BAD_OFFSET;
                         }
                     }
-                    await(arrival::isClosed, () -> 0);
+                    await(arrival, arrival::isClosed, RELAY_TIMEOUT);
                 }
                 // An arrival may have become a kept file meanwhile.
                 opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
@@ -188,13 +186,14 @@ final class FileSender {
 
     /** Returns the digest of the bytes before {@code offset}, or null if they do not arrive. */
     private @Nullable Sha256 awaitVerified(Arrival.Reader file, long offset) throws IOException, StorageException {
-        await(() -> file.isBroken() || file.verifiedBytes() >= offset, file::verifiedBytes);
+        await(file.arrival(), () -> file.isBroken() || file.verifiedBytes() >= offset, RELAY_TIMEOUT);
         return file.digestUpTo(offset);
     }
 
     /** Fills {@code data} with verified bytes from {@code at}. Returns false if they were withdrawn, or do not reach the disk. */
     private boolean awaitWritten(Arrival.Reader file, ByteBuffer data, long at) throws IOException, StorageException {
         await(
+                file.arrival(),
                 () -> {
                     int read = 1;
                     while (data.hasRemaining() && read > 0) {
@@ -202,7 +201,7 @@ final class FileSender {
                     }
                     return !data.hasRemaining() || file.isBroken();
                 },
-                file::verifiedBytes);
+                WRITE_POLL);
         return !data.hasRemaining() && !file.isBroken();
     }
 
@@ -211,21 +210,14 @@ final class FileSender {
         boolean holds() throws StorageException;
     }
 
-    /** Polls until {@code condition} holds, or until {@code progress} has not changed for {@link #RELAY_TIMEOUT_NANOS}. */
-    private void await(Condition condition, LongSupplier progress) throws IOException, StorageException {
-        long since = scheduler.nanoTime();
-        long seen = progress.getAsLong();
-        while (!condition.holds()) {
-            if (progress.getAsLong() != seen) {
-                seen = progress.getAsLong();
-                since = scheduler.nanoTime();
-            }
-            long waited = scheduler.nanoTime() - since;
-            if (waited >= RELAY_TIMEOUT_NANOS) {
-                return;
-            }
+    /** Checks {@code condition} after each change of the file and after {@code maxPause}, until it holds or the relay times out. */
+    private void await(Arrival file, Condition condition, Duration maxPause) throws IOException, StorageException {
+        Deadline idle = new Deadline(scheduler, RELAY_TIMEOUT);
+        for (var change = file.nextChange(); !condition.holds() && !idle.isOver(); change = file.nextChange()) {
             try {
-                scheduler.sleep(Duration.ofNanos(Math.max(MIN_POLL_NANOS, Math.min(MAX_POLL_NANOS, waited / 8))));
+                if (scheduler.await(change, maxPause)) {
+                    idle = new Deadline(scheduler, RELAY_TIMEOUT);
+                }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 throw interrupted("waiting for a file that arrives", e);

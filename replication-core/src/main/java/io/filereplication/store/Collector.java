@@ -23,7 +23,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -217,12 +216,8 @@ final class Collector {
     }
 
     private void awaitEnd(long round) {
-        CompletableFuture<?> ended = host.endRound().apply(round);
-        Deadline deadline = new Deadline(host.scheduler(), ROUND_TIMEOUT);
         try {
-            while (!ended.isDone() && !deadline.isOver()) {
-                host.scheduler().sleep(POLL);
-            }
+            host.scheduler().await(host.endRound().apply(round), ROUND_TIMEOUT);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -2,7 +2,12 @@ package io.filereplication.time;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -50,6 +55,16 @@ public interface Scheduler extends Ticker, AutoCloseable {
 
     /** Blocks the calling worker for {@code duration}. A simulation runs other tasks in the meantime. */
     void sleep(Duration duration) throws InterruptedException;
+
+    /** Like {@link #sleep}, but ends as soon as {@code event} completes in any way. Returns false after the timeout. */
+    default boolean await(CompletableFuture<?> event, Duration timeout) throws InterruptedException {
+        try {
+            event.get(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
+            return true;
+        } catch (ExecutionException | CancellationException | TimeoutException e) {
+            return event.isDone();
+        }
+    }
 
     /** Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays of a busy executor. */
     default boolean mayRunOnCaller() {

@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /** The {@link Scheduler} of one process in the simulation: a timer that runs one thing after another, and so many workers. */
 final class VirtualScheduler implements Scheduler {
@@ -65,6 +66,16 @@ final class VirtualScheduler implements Scheduler {
             kernel.escaped(kernel.current(), new AssertionError("A worker sleeps for " + duration));
         }
         kernel.sleep(duration);
+    }
+
+    @Override
+    public boolean await(CompletableFuture<?> event, Duration timeout) throws InterruptedException {
+        Signal completed = new Signal();
+        var unused = event.whenComplete((value, failure) -> kernel.signal(completed));
+        if (!event.isDone()) {
+            kernel.awaitInterruptibly(completed, timeout.toNanos());
+        }
+        return event.isDone();
     }
 
     @Override

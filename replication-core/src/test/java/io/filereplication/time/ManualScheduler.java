@@ -6,6 +6,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.locks.Lock;
@@ -122,6 +123,16 @@ public class ManualScheduler implements Scheduler {
         if (isClosed()) {
             throw new InterruptedException("The scheduler was closed");
         }
+    }
+
+    /** Sleeps in steps of a millisecond, because only a nested task can complete the event. */
+    @Override
+    public boolean await(CompletableFuture<?> event, Duration timeout) throws InterruptedException {
+        Deadline deadline = new Deadline(this, timeout);
+        while (!event.isDone() && !deadline.isOver()) {
+            sleep(Duration.ofMillis(1));
+        }
+        return event.isDone();
     }
 
     /** Returns a lock that fails if its thread already holds it, because no task can wait on a single thread. */

@@ -30,7 +30,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Handles {@code backup}: chooses the files of a backup, waits for them, and passes them to a {@link BackupWriter}. */
 final class BackupRequest {
-    private static final Duration POLL = Duration.ofMillis(50);
     private static final Duration MIN_OPEN_WAIT = Duration.ofSeconds(2);
     /** A file that still cannot be opened was changed or deleted by another program, which the node may not know yet. */
     private static final int ATTEMPTS_BEFORE_REPAIR = 2;
@@ -164,7 +163,7 @@ final class BackupRequest {
                     repair(entry);
                 }
                 report("waiting for " + entry.path(), 0, 0);
-                conversation.pause(POLL);
+                conversation.pause();
             }
         }
 

@@ -15,7 +15,6 @@ import java.util.Map;
 
 /** Starts a catch-up scan of the manifest. Optionally waits until no file is missing. */
 final class CatchUpRequest {
-    private static final Duration POLL = Duration.ofMillis(200);
 
     private final FileReplicationNode node;
 
@@ -63,7 +62,7 @@ final class CatchUpRequest {
                         node.group().manifest().count(),
                         false);
             }
-            conversation.pause(POLL);
+            conversation.pause();
         }
     }
 

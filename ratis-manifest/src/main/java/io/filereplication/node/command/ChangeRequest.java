@@ -52,7 +52,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Makes one change of put, restored and deleted files. Optionally waits until other members hold the files too. */
 final class ChangeRequest {
-    private static final Duration POLL = Duration.ofMillis(200);
     /** Maximum time until a deleted file loses its path on this node. */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
 
@@ -276,7 +275,7 @@ final class ChangeRequest {
                 return last;
             }
             conversation.progress("waiting for the delete of " + path, 0, 0, false);
-            conversation.pause(POLL);
+            conversation.pause();
         }
     }
 

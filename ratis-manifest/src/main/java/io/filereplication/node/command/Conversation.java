@@ -43,7 +43,9 @@ final class Conversation {
     /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
     private static final Duration STALL_TIMEOUT = Duration.ofMinutes(5);
 
-    private static final Duration PROGRESS_INTERVAL = Duration.ofMillis(50);
+    /** A request that waits or works reports its progress this often, and so notices a command that has gone. */
+    static final Duration PROGRESS_INTERVAL = Duration.ofMillis(100);
+
     private static final long NEVER = Long.MAX_VALUE;
 
     static final int ENTRIES_AT_ONCE = 250;
@@ -217,9 +219,9 @@ final class Conversation {
         return new Deadline(scheduler, fromNow);
     }
 
-    /** Sleeps for {@code moment}. */
-    void pause(Duration moment) throws InterruptedException {
-        scheduler.sleep(moment);
+    /** Sleeps until the next progress is due. */
+    void pause() throws InterruptedException {
+        scheduler.sleep(PROGRESS_INTERVAL);
     }
 
     static DoneProto done(ExitCode code, Map<String, Long> totals) {

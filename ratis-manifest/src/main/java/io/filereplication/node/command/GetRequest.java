@@ -32,7 +32,6 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Sends the verified bytes of a file, or of a directory. Waits if this node must fetch them first. */
 final class GetRequest {
-    private static final Duration POLL = Duration.ofMillis(100);
     private static final Duration QUORUM_TIMEOUT = Duration.ofSeconds(10);
 
     private final FileReplicationNode node;
@@ -125,7 +124,7 @@ final class GetRequest {
                 }
             }
             conversation.progress("waiting for " + path, 0, 0, false);
-            conversation.pause(POLL);
+            conversation.pause();
         }
     }
 

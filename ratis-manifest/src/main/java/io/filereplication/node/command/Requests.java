@@ -144,7 +144,7 @@ public final class Requests {
         List<EmptiedTrash> results = call.poll();
         while (results == null) {
             conversation.progress("emptying the trash", 0, 0, false);
-            conversation.pause(TrashRequests.POLL);
+            conversation.pause();
             results = call.poll();
         }
         for (EmptiedTrash result : results) {

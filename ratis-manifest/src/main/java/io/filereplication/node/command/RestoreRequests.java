@@ -12,7 +12,6 @@ import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import io.filereplication.plugin.FileReplicationNode;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -20,7 +19,6 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the change. */
 final class RestoreRequests {
-    private static final Duration POLL = Duration.ofMillis(100);
 
     private final FileReplicationNode node;
     private final Conversation conversation;
@@ -69,7 +67,7 @@ final class RestoreRequests {
         Removals removals = ((LocalFileReplication) node.files()).removals(restored);
         while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);
-            conversation.pause(POLL);
+            conversation.pause();
         }
         for (FileEntry entry : removals.pending()) {
             conversation.finding(ByteString.copyFrom(entry.path().toUtf8()), "outdated");

@@ -38,8 +38,6 @@ final class VerifyRequest {
     /** Maximum number of unregistered files to list. Further ones are only counted. */
     private static final int MAX_UNREGISTERED = 10_000;
 
-    private static final Duration POLL = Duration.ofMillis(200);
-
     private final FileReplicationNode node;
 
     VerifyRequest(FileReplicationNode node) {
@@ -206,7 +204,7 @@ final class VerifyRequest {
                     break;
                 }
                 conversation.progress("repairing", repaired, wanted, false);
-                conversation.pause(POLL);
+                conversation.pause();
             }
             for (FileEntry entry : repairs) {
                 conversation.finding(utf8(entry.path()), "not repaired yet");

@@ -19,7 +19,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Creates a directory with the files of one log index. */
 final class ViewRequest {
-    private static final Duration POLL = Duration.ofMillis(100);
 
     private final FileReplicationNode node;
 
@@ -86,7 +85,7 @@ final class ViewRequest {
         T view = pending.poll();
         while (view == null && !deadline.isOver()) {
             conversation.progress("waiting until the node has all files", 0, 0, false);
-            conversation.pause(POLL);
+            conversation.pause();
             view = pending.poll();
         }
         return view;

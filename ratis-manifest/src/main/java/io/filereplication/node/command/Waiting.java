@@ -24,7 +24,6 @@ import java.util.stream.Collectors;
  * command.
  */
 final class Waiting {
-    private static final Duration POLL = Duration.ofMillis(200);
     private static final Duration SILENCE = Duration.ofSeconds(3);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
     private static final String NOT_A_MEMBER =
@@ -66,7 +65,7 @@ final class Waiting {
         Deadline silence = conversation.deadline(SILENCE);
         while (true) {
             try {
-                return future.get(POLL.toMillis(), TimeUnit.MILLISECONDS);
+                return future.get(Conversation.PROGRESS_INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
             } catch (TimeoutException e) {
                 long now = steps.done();
                 if (now != last) {
