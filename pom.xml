@@ -367,6 +367,10 @@
           <configuration>
             <!-- The module static-checks reports the warnings. -->
             <showWarnings>false</showWarnings>
+            <compilerArgs>
+              <!-- Otherwise each process generates classes for its concatenations while it starts. -->
+              <arg>-XDstringConcat=inline</arg>
+            </compilerArgs>
           </configuration>
           <executions>
             <execution>

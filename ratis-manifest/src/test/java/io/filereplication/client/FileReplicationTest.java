@@ -451,10 +451,19 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
+void aPutThatIsReplacedBeforeItIsPublishedEndsAtOnce() throws Exception {
+CompletableFuture<FileEntry> done = put(A, BYTES);
+assertThat(done).isNotDone();
+
+registerElsewhere(A, "newer");
+
+assertThat(done).isCompletedWithValueMatching(entry -> entry.sizeBytes() == BYTES.length);
+}
+
+@Test void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
         CompletableFuture<FileEntry> done = put(A, BYTES);
-        registerElsewhere(A, "newer");
         node.time.setFull(true);
+registerElsewhere(A, "newer");
         node.time.advance(Duration.ofSeconds(1));
         assertThat(done).isNotDone();
 

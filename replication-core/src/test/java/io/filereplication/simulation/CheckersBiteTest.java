@@ -51,7 +51,7 @@ final class CheckersBiteTest {
                     BrokenPeers::keepsBadBytes,
                     "bytes of no registered version",
                     13),
-            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 28),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 36),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
@@ -60,8 +60,7 @@ final class CheckersBiteTest {
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
-                    "but lacks|other bytes",
-                    118),
+                    "but lacks|other bytes", 119),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -78,7 +77,7 @@ final class CheckersBiteTest {
                     "emptied although",
                     5),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 36),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 31),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 39),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
@@ -87,10 +86,9 @@ final class CheckersBiteTest {
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
-                    "but lacks",
-                    33),
+                    "but lacks", 41),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 28),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 31),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
@@ -99,22 +97,21 @@ final class CheckersBiteTest {
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
-                    "a part of a change",
-                    195),
+                    "a part of a change", 206),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     36),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 26),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 29),
             new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 101),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 85),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 91),
             new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 95),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 13),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 5),
-            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 94),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 122),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps", 4),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 109),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 110),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
@@ -128,8 +125,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
-                    "whose log has failed",
-                    96),
+                    "whose log has failed", 100),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
@@ -158,8 +154,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
-                    "still shows an older version",
-                    569),
+                    "still shows an older version", 627),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -192,8 +187,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(store) the bytes of a put are not held until its outcome is known",
                     BrokenFiles::doesNotHoldPuts,
-                    "is registered, and too few members have it",
-                    10),
+                    "is registered, and too few members have it", 11),
             new Bug(
                     "(put) a file is registered when one disk has it",
                     BrokenFiles::asksNobodyToHoldPuts,
@@ -202,18 +196,15 @@ final class CheckersBiteTest {
             new Bug(
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
-                    "too much",
-                    82),
+                    "too much", 139),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
-                    "a part of a change",
-                    344),
+                    "a part of a change", 571),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
-                    "sees a part of a change",
-                    99),
+                    "sees a part of a change", 110),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
