@@ -97,8 +97,8 @@ final class ChildNode {
     }
 
     /** Puts one file as a client behind a link of this rate would, in parts of at most {@code partBytes}. */
-    Submitted stream(String path, Path source, long partBytes, int mbit) throws IOException {
-        return timed("stream " + path + " " + source + " " + partBytes + " " + mbit);
+    Submitted stream(String path, Path source, long partBytes, int mbit, int atOnce) throws IOException {
+        return timed("stream " + path + " " + source + " " + partBytes + " " + mbit + " " + atOnce);
     }
 
     private Submitted timed(String command) throws IOException {

@@ -141,8 +141,9 @@ final class LinksBenchmark {
                 }
                 case JOIN -> add("new_member", "<= 1.4", this::join);
                 case STREAM -> {
-                    add("streamed_put", "<= 1.15", () -> streamedPut(settings.bytes()));
-                    add("streamed_parts", "<= 1.4", () -> streamedPut(PART_BYTES));
+                    add("streamed_put", "<= 1.15", () -> streamedPut(settings.bytes(), 1));
+                    add("streamed_parts", "<= 1.4", () -> streamedPut(PART_BYTES, 1));
+                    add("streamed_4_parts", "<= 1.4", () -> streamedPut(PART_BYTES, 4));
                 }
                 case COMMITS -> {
                     Runs<Commits> run = Runs.of(1, 1, this::commits);
@@ -187,10 +188,10 @@ final class LinksBenchmark {
         }
 
         /** The time from the first byte of a client, whose link has the same rate, until its put returns. */
-        private double streamedPut(long partBytes) throws IOException {
+        private double streamedPut(long partBytes, int atOnce) throws IOException {
             Path source = newSource(settings.bytes());
             ChildNode.Submitted put =
-                    origin.stream(source.getFileName().toString(), source, partBytes, settings.mbit());
+                    origin.stream(source.getFileName().toString(), source, partBytes, settings.mbit(), atOnce);
             long unused = lastPublishedNanos(nodes.others(), 1);
             Workspace.delete(source);
             return (put.doneNanos() - put.begunNanos()) / 1e9 / limitSeconds(settings.bytes());

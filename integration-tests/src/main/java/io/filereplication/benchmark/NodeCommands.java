@@ -16,7 +16,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -33,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
- *   stream PATH FILE PART MBIT  puts one file as a client at this rate would, in parts of PART bytes: time of begin and end
+ *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes, N at once: time of begin and end
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
  *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
@@ -76,7 +80,8 @@ final class NodeCommands {
                         arguments.get(0),
                         Path.of(arguments.get(1)),
                         Long.parseLong(arguments.get(2)),
-                        Integer.parseInt(arguments.get(3)));
+                        Integer.parseInt(arguments.get(3)),
+                        Integer.parseInt(arguments.get(4)));
             case "register" -> register(arguments.get(0));
             case "delete" -> delete(arguments.get(0));
             case "move" -> move(arguments.get(0), arguments.get(1));
@@ -131,16 +136,30 @@ final class NodeCommands {
         return begun + " " + System.nanoTime();
     }
 
-    /** Makes the calls of the S3 endpoint for one PUT, or for an upload whose parts are sent one after another. */
-    private String stream(String path, Path source, long partBytes, int mbit) throws Exception {
+    /** Makes the calls of the S3 endpoint for one PUT, or for an upload. Parts that are sent at once share the rate. */
+    private String stream(String path, Path source, long partBytes, int mbit, int atOnce) throws Exception {
         long begun = System.nanoTime();
         long size = Files.size(source);
         List<FileEntry> parts = new ArrayList<>();
-        try (InputStream in = Files.newInputStream(source)) {
-            for (long at = 0; at < size; at += partBytes) {
-                String name = partBytes < size ? FilePath.HIDDEN_PREFIX + path + "-" + at : path;
-                parts.add(streamPart(FilePath.of(name), in, Math.min(partBytes, size - at), mbit));
+        List<Callable<FileEntry>> uploads = new ArrayList<>();
+        for (long at = 0; at < size; at += partBytes) {
+            long offset = at;
+            String name = partBytes < size ? FilePath.HIDDEN_PREFIX + path + "-" + at : path;
+            uploads.add(() -> {
+                try (InputStream in = Files.newInputStream(source)) {
+                    in.skipNBytes(offset);
+                    return streamPart(
+                            FilePath.of(name), in, Math.min(partBytes, size - offset), (double) mbit / atOnce);
+                }
+            });
+        }
+        ExecutorService connections = Executors.newFixedThreadPool(atOnce);
+        try {
+            for (Future<FileEntry> part : connections.invokeAll(uploads)) {
+                parts.add(part.get());
             }
+        } finally {
+            connections.shutdown();
         }
         if (parts.size() > 1) {
             try (FileChange change = node.files().change()) {
@@ -152,7 +171,7 @@ final class NodeCommands {
         return begun + " " + System.nanoTime();
     }
 
-    private FileEntry streamPart(FilePath path, InputStream in, long bytes, int mbit) throws Exception {
+    private FileEntry streamPart(FilePath path, InputStream in, long bytes, double mbit) throws Exception {
         long begun = System.nanoTime();
         try (FileChange change = node.files().change();
                 FileChange.NewFile file = change.create(path, bytes)) {
