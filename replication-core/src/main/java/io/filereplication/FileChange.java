@@ -185,7 +185,8 @@ public interface FileChange extends AutoCloseable {
 
     /**
      * Commits the change, and waits until it is applied and its files are published on this node. If publishing takes longer than
-     * 30 s, for example on a full disk, the method returns anyway. Use {@link FileReplication#awaitLocal} to wait for the files.
+     * 30 s, for example on a full disk, the method returns anyway. Nor does it wait for a file that a later change has replaced or deleted.
+     * Use {@link FileReplication#awaitLocal} to wait for the files.
      *
      * @return the entries of the put files, in the order of the calls
      * @throws TooFewCopiesException if too few voters can hold the bytes. The change had no effect

@@ -12,7 +12,7 @@ public final class Jvm {
      */
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
             + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn16m -XX:CompileThresholdScaling=6 -XX:-UsePerfData"
-+ " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1";
+            + " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1";
 
     private Jvm() {}
 

@@ -100,9 +100,9 @@ final class NextFormat {
     List<String> command(List<String> ofJar) {
         int option = ofJar.indexOf("-jar");
         List<String> command = new ArrayList<>(ofJar.subList(0, option));
-// The class archive does not fit this class path. Other tests verify the bytecode.
-command.addAll(List.of("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"));
-command.removeIf(word -> word.startsWith("-XX:SharedArchiveFile="));
+        // The class archive does not fit this class path. Other tests verify the bytecode.
+        command.addAll(List.of("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"));
+        command.removeIf(word -> word.startsWith("-XX:SharedArchiveFile="));
         command.addAll(
                 List.of("-cp", classes + File.pathSeparator + ofJar.get(option + 1), "io.filereplication.cli.Main"));
         command.addAll(ofJar.subList(option + 2, ofJar.size()));

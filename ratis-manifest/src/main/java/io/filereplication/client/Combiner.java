@@ -18,11 +18,14 @@ import org.jspecify.annotations.Nullable;
  * Takes the small changes of this node through their steps together, one batch at a time. A batch shares a hold request for each voter, a
  * poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
  *
+ * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. A lone caller never waits. Changes that are not
+ * ready with their batch continue alone, so a full disk or a filter delays nobody else.
+ *
  * <p>This class decides only <em>when</em> a step runs. Each {@link Proposal} decides whether it may enter the log, and has its own outcome.
  * Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting changes.
  */
 final class Combiner {
-    /** A batch delays the next one at most this many times as long as the last one took, within the two limits. A member or the log may hang. */
+    /** A batch delays the next one at most this many times as long as the last one took, within the two limits. A member or the log may hang, but a fixed time would split the batches of an overloaded node. */
     private static final int MAX_SLOWDOWN = 4;
 
     static final Duration MIN_TIMEOUT = Duration.ofMillis(100);
@@ -142,7 +145,6 @@ final class Combiner {
         }
         if (next.proposals.isEmpty()) {
             // These changes share only their log entry, and the writer does that without a wait.
-            next = new Batch(1);
             deferred.clear();
             writer.flush();
             return null;
@@ -201,7 +203,6 @@ final class Combiner {
             outcomes.addAll(deferred);
             deferred.clear();
             // Counted now, because a caller can return before the end of its batch.
-
             callers = outcomes.size() > 1 ? waiting() + outcomes.size() : 1;
         }
         writer.flush();

@@ -451,19 +451,20 @@ final class FileReplicationTest {
     }
 
     @Test
-void aPutThatIsReplacedBeforeItIsPublishedEndsAtOnce() throws Exception {
-CompletableFuture<FileEntry> done = put(A, BYTES);
-assertThat(done).isNotDone();
+    void aPutThatIsReplacedBeforeItIsPublishedEndsAtOnce() throws Exception {
+        CompletableFuture<FileEntry> done = put(A, BYTES);
+        assertThat(done).isNotDone();
 
-registerElsewhere(A, "newer");
+        registerElsewhere(A, "newer");
 
-assertThat(done).isCompletedWithValueMatching(entry -> entry.sizeBytes() == BYTES.length);
-}
+        assertThat(done).isCompletedWithValueMatching(entry -> entry.sizeBytes() == BYTES.length);
+    }
 
-@Test void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
+    @Test
+    void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
         CompletableFuture<FileEntry> done = put(A, BYTES);
         node.time.setFull(true);
-registerElsewhere(A, "newer");
+        registerElsewhere(A, "newer");
         node.time.advance(Duration.ofSeconds(1));
         assertThat(done).isNotDone();
 

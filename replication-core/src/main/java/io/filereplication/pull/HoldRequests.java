@@ -11,6 +11,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
+import io.filereplication.time.Deadline;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -19,7 +20,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -215,13 +215,12 @@ final class HoldRequests {
     }
 
     private void awaitBatches(List<Item> items) throws InterruptedException {
-        CompletableFuture<?>[] batch = items.stream()
-                .filter(Item::isSmall)
-                .map(item -> item.hold)
-                .filter(Objects::nonNull)
-                .map(hold -> hold.ended)
-                .toArray(CompletableFuture[]::new);
-        parts.scheduler().await(CompletableFuture.allOf(batch), BATCH_WAIT);
+        Deadline deadline = new Deadline(parts.scheduler(), BATCH_WAIT);
+        for (Item item : items) {
+            if (item.isSmall() && item.hold != null && !parts.scheduler().await(item.hold.ended, deadline.left())) {
+                return;
+            }
+        }
     }
 
     /** Decides the response on the owner. The result may need I/O, so the thread of the request evaluates it. */

@@ -1,7 +1,6 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
-import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
@@ -34,14 +33,6 @@ record PullParts(
     boolean isRegistered(FileEntry entry) {
         FileEntry registered = manifest.get(entry.path());
         return registered != null && registered.version().equals(entry.version());
-    }
-
-    /** Ends the wait of the puts of {@code path} that were replaced or deleted, or that the filter excludes. */
-    void endOutdatedPuts(FilePath path) {
-        waiters.endOutdated(path, put -> {
-            FileEntry now = manifest.get(path);
-            return now != null && now.version().equals(put.version()) && selection.wants(now);
-        });
     }
 
     /** The pause before a retry. It doubles with each step, and has jitter. */

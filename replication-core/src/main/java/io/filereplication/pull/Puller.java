@@ -163,6 +163,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         files.attributesChanged(entry);
         readiness.postChange(() -> {
             holds.onRegistered(entry);
+            endOutdatedPuts(entry.path());
             // The filter may decide otherwise now. A published file stays in either case.
             if (!files.isPublished(entry)) {
                 pulls.onRegistered(entry);
@@ -180,12 +181,14 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         readiness.postChange(() -> {
             for (FileEntry deleted : deletes) {
                 pulls.endOutdated(deleted.path());
+                endOutdatedPuts(deleted.path());
                 if (removesNow) {
                     removals.add(deleted.path());
                 }
             }
             puts.forEach(holds::onRegistered);
             puts.forEach(pulls::onRegistered);
+            puts.forEach(put -> endOutdatedPuts(put.path()));
         });
     }
 
@@ -233,7 +236,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public void replaced() {
         changes.compare();
         readiness.postSnapshot(scans::restart);
-        owner.work(() -> parts.waiters().paths().forEach(parts::endOutdatedPuts));
+        owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }
 
     /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
@@ -339,8 +342,20 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (files.isPublished(entry)) {
             parts.waiters().arrived(entry);
         }
-        parts.endOutdatedPuts(entry.path());
+        if (!willCome(entry)) {
+            endOutdatedPuts(entry.path());
+        }
         return future;
+    }
+
+    private void endOutdatedPuts(FilePath path) {
+        parts.waiters().endOutdated(path, this::willCome);
+    }
+
+    /** Reads the manifest for each put, because an entry that was read earlier may be older than the put. */
+    private boolean willCome(FileEntry put) {
+        FileEntry now = manifest.get(put.path());
+        return now != null && now.version().equals(put.version()) && wants(now);
     }
 
     /** Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is damaged. */

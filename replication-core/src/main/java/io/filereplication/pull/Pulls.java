@@ -709,7 +709,7 @@ final class Pulls {
     FileEntry endOutdated(FilePath path) {
         FileEntry registered = parts.manifest().get(path);
         FileEntry wanted = registered != null && parts.selection().wants(registered) ? registered : null;
-        parts.endOutdatedPuts(path);
+
         boolean foundByScan = false;
         for (Pull pull : pullsOf(path)) {
             if (pull.hasVersion() && !isNeeded(pull.entry, wanted)) {

@@ -6,12 +6,16 @@ import static io.filereplication.pull.OneNode.PATH;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.fetch.FetchException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -104,6 +108,38 @@ class PullerOperatingTest {
         node.started();
         assertThat(node.puller.drain(Duration.ZERO)).isTrue();
         assertThat(node.puller.stats().get(PullNumber.PAUSED)).isOne();
+    }
+
+    @Test
+    void aClosedPullerIsDrained() throws InterruptedException {
+        node.started();
+        node.puller.close();
+        assertThat(node.puller.drain(Duration.ZERO)).isTrue();
+    }
+
+    @Test
+    void aPutWaitsUntilItsFileIsDeletedExcludedOrMissingInASnapshot() {
+        List<Consumer<FakeManifest>> endings = List.of(
+                manifest -> manifest.delete(PATH),
+                manifest -> manifest.registerAgain(PATH, Attributes.of(Map.of("tier", "cold"))),
+                manifest -> manifest.install(100, List.of()));
+        for (Consumer<FakeManifest> ending : endings) {
+            try (OneNode picky =
+                    new OneNode(settings -> settings.filter((path, attributes) -> attributes.isEmpty())).started()) {
+                picky.puller.pause();
+                FileEntry entry = picky.manifest.register(PATH, CONTENT, A);
+                CompletableFuture<FileEntry> put = picky.puller.awaitPut(entry);
+                CompletableFuture<FileEntry> reader = picky.puller.awaitLocal(PATH, entry.contentLsn());
+                picky.run();
+                assertThat(put).isNotDone();
+
+                ending.accept(picky.manifest);
+                picky.run();
+
+                assertThat(put).isCompletedWithValue(entry);
+                assertThat(reader).isNotDone();
+            }
+        }
     }
 
     @Test

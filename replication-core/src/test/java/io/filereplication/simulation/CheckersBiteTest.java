@@ -60,7 +60,8 @@ final class CheckersBiteTest {
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
-                    "but lacks|other bytes", 119),
+                    "but lacks|other bytes",
+                    119),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -86,7 +87,8 @@ final class CheckersBiteTest {
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
-                    "but lacks", 41),
+                    "but lacks",
+                    41),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
             new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 31),
             new Bug(
@@ -97,7 +99,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
-                    "a part of a change", 206),
+                    "a part of a change",
+                    206),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -125,7 +128,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
-                    "whose log has failed", 100),
+                    "whose log has failed",
+                    100),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
@@ -154,7 +158,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
-                    "still shows an older version", 627),
+                    "still shows an older version",
+                    627),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -187,7 +192,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(store) the bytes of a put are not held until its outcome is known",
                     BrokenFiles::doesNotHoldPuts,
-                    "is registered, and too few members have it", 11),
+                    "is registered, and too few members have it",
+                    11),
             new Bug(
                     "(put) a file is registered when one disk has it",
                     BrokenFiles::asksNobodyToHoldPuts,
@@ -196,15 +202,18 @@ final class CheckersBiteTest {
             new Bug(
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
-                    "too much", 139),
+                    "too much",
+                    139),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
-                    "a part of a change", 571),
+                    "a part of a change",
+                    571),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
-                    "sees a part of a change", 110),
+                    "sees a part of a change",
+                    110),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,

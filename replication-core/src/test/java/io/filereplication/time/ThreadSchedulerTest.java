@@ -8,6 +8,7 @@ import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -42,6 +43,18 @@ class ThreadSchedulerTest {
         scheduler.execute(third::countDown);
         bothRun.await();
         third.await();
+    }
+
+    @Test
+    void aWaitEndsWithEachOutcomeOfItsEventOrWithItsTimeout() throws InterruptedException {
+        CompletableFuture<Void> event = new CompletableFuture<>();
+        assertThat(scheduler.await(event, Duration.ofMillis(1))).isFalse();
+
+        scheduler.execute(() -> event.cancel(false));
+
+        assertThat(scheduler.await(event, Duration.ofSeconds(Long.MAX_VALUE))).isTrue();
+        assertThat(scheduler.await(CompletableFuture.failedFuture(new IllegalStateException()), Duration.ZERO))
+                .isTrue();
     }
 
     @Test
