@@ -17,6 +17,14 @@ import org.jspecify.annotations.Nullable;
  * until the manifest shows the entry's sequence number. If another process owns the session, this process was replaced and writes nothing
  * more. Replacing the session disables the old process's entries at once. Waiting for them to expire would need a clock, and a bound that
  * Ratis does not give.
+ *
+ * <pre>
+ *   Open(n1, process 7f, replaces epoch 0)      log index 11: the session has epoch 12
+ *   Changes(n1, epoch 12, sequence 1, [put a])  DONE
+ *   Changes(n1, epoch 12, sequence 1, [put a])  no effect: repeated
+ *   Open(n1, process 3c, replaces epoch 12)     log index 20: n1 was started again
+ *   Changes(n1, epoch 12, sequence 2, [put b])  no effect: the old process was replaced
+ * </pre>
  */
 final class WriterSession {
     /** The change of the session since the last {@link #reload}. */
