@@ -9,6 +9,7 @@ import java.nio.channels.AsynchronousFileChannel;
 import java.nio.channels.ClosedByInterruptException;
 import java.nio.channels.FileChannel;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.AccessMode;
 import java.nio.file.DirectoryIteratorException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.DirectoryStream;
@@ -215,12 +216,27 @@ public final class LocalDisk implements Disk {
         while (!above.isEmpty() && !Files.isDirectory(place(above))) {
             above = Names.directoryOf(above);
         }
-        if (!Files.isWritable(place(above)) || !Files.isExecutable(place(above))) {
+        if (deniesAccess(above, AccessMode.WRITE, AccessMode.EXECUTE)) {
             throw new StorageException(
                     StorageException.Kind.IN_THE_WAY,
                     "This process cannot write to the directory " + place(above) + ", which blocks " + name
                             + ": give its user write permission, for example with "
                             + (isForeign(place(above)) ? chown(place(above)) : command("chmod u+rwx", place(above))));
+        }
+    }
+
+    /** Returns false for a directory that a switch has just pruned, or replaced by a file. {@link Files#isExecutable} cannot tell that from a denial. */
+    private boolean deniesAccess(String directory, AccessMode... modes) {
+        try {
+            // With the dot, a file fails as "not a directory" and not for its mode.
+            root.getFileSystem().provider().checkAccess(place(directory).resolve("."), modes);
+            return false;
+        } catch (NoSuchFileException e) {
+            return false;
+        } catch (IOException e) {
+            // A read-only or immutable directory has no exception type of its own.
+            return e instanceof AccessDeniedException
+                    || (List.of(modes).contains(AccessMode.WRITE) && Files.isDirectory(place(directory)));
         }
     }
 
@@ -395,7 +411,7 @@ public final class LocalDisk implements Disk {
             for (Path file : files) {
                 names.add(String.valueOf(file.getFileName()));
             }
-            if (!names.isEmpty() && !Files.isExecutable(place(directory))) {
+            if (!names.isEmpty() && deniesAccess(directory, AccessMode.EXECUTE)) {
                 // Each of the names would seem to be free.
                 throw new AccessDeniedException(directory);
             }

@@ -27,6 +27,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -66,6 +68,31 @@ final class LocalDiskTest extends DiskContract {
             assertThat(file.length()).isEqualTo(content.length);
         }
         assertThat(root().resolve("file")).hasBinaryContent(content);
+    }
+
+    /** A switch prunes empty directories while another thread walks the tree, or checks a path. */
+    @Test
+    void aDirectoryThatIsPrunedMeanwhileDeniesNoAccess() throws Exception {
+        try (Disk disk = disk()) {
+            FutureTask<Boolean> switches = new FutureTask<>(() -> {
+                for (int i = 0; i < 3_000; i++) {
+                    disk.makeDirectory("d");
+                    disk.write("d/file").close();
+                    disk.delete("d/file");
+                    disk.delete("d");
+                }
+                return true;
+            });
+            new Thread(switches).start();
+            try {
+                while (!switches.isDone()) {
+                    assertThat(disk.list("d")).isSubsetOf("file");
+                    disk.requireChangeable("d/file", new HashSet<>());
+                }
+            } finally {
+                switches.get(1, TimeUnit.MINUTES);
+            }
+        }
     }
 
     /** Other users must not read unverified or deleted files. */
