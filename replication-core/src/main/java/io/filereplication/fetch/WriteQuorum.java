@@ -669,7 +669,7 @@ public final class WriteQuorum {
         }
     }
 
-    /** A forwarded put lacks only its last chunk. Pauses that double would add half of that chunk's time. */
+    /** Pauses that double would add half of the time of a short fetch. */
     private Backoff whileFetching(Need need) {
         long shareNanos = (scheduler.nanoTime() - need.begunNanos) / POLL_SHARE;
         long maxNanos = Math.min(shareNanos, WHILE_FETCHING.max().toNanos());

@@ -20,6 +20,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -40,8 +42,8 @@ final class HoldRequests {
     private static final Lsn UNREGISTERED = new Lsn(0, 0);
 
     private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
-    /** A response waits this long for its batches, which spares the polls on a fast link. */
-    private static final Duration BATCH_WAIT = Duration.ofMillis(500);
+    /** A response waits this long for its batches, or for the end of an upload, which spares the polls on a fast link. */
+    private static final Duration MAX_WAIT = Duration.ofMillis(500);
 
     /** The hash for a put that is never registered serves other puts of the same file for this long. */
     private static final Duration VERIFIED_TIMEOUT = Duration.ofHours(1);
@@ -55,6 +57,9 @@ final class HoldRequests {
      * requests would always seem to wait for its first turn.
      */
     private final Map<Content, Hold> recent = new LinkedHashMap<>();
+
+    /** The requesters for whose upload a response waits. Only one does, so that their other puts always have a free request. */
+    private final Set<NodeId> awaitingUpload = ConcurrentHashMap.newKeySet();
 
     private record Content(FilePath path, Sha256 sha256, long sizeBytes) {
         Content(FileEntry entry) {
@@ -75,6 +80,9 @@ final class HoldRequests {
 
         @Nullable
         HoldAnswer response;
+
+        /** True if this request has begun the hold of a forwarded upload, which lacks only its last chunks. */
+        boolean endsUpload;
 
         Item(NodeId requester, FileToHold file) {
             entry = new FileEntry(
@@ -125,10 +133,16 @@ final class HoldRequests {
             promise(verified, false);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
             Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));
-            if (direct == null) {
-                awaitBatches(items);
-            } else {
+            if (direct != null) {
                 pulls.run(direct); // their put should not wait for a batch that shares its request
+            } else if (items.size() == 1 && items.get(0).endsUpload && awaitingUpload.add(requester)) {
+                try {
+                    await(items);
+                } finally {
+                    awaitingUpload.remove(requester);
+                }
+            } else {
+                await(items.stream().filter(Item::isSmall).toList());
             }
         });
         return owner.call(() -> items.stream().map(this::response).toList()).stream()
@@ -201,6 +215,7 @@ final class HoldRequests {
                 continue;
             }
             hold.requestedNanos = parts.nanoTime();
+            item.endsUpload = pulls.prefetches.has(item.entry);
             recent.remove(new Content(item.entry));
             if (item.isSmall() && !isBatch && !hold.isRunning) {
                 direct.add(hold);
@@ -214,10 +229,10 @@ final class HoldRequests {
         return direct.isEmpty() ? null : pulls.takeAtOnce(direct);
     }
 
-    private void awaitBatches(List<Item> items) throws InterruptedException {
-        Deadline deadline = new Deadline(parts.scheduler(), BATCH_WAIT);
+    private void await(List<Item> items) throws InterruptedException {
+        Deadline deadline = new Deadline(parts.scheduler(), MAX_WAIT);
         for (Item item : items) {
-            if (item.isSmall() && item.hold != null && !parts.scheduler().await(item.hold.ended, deadline.left())) {
+            if (item.hold != null && !parts.scheduler().await(item.hold.ended, deadline.left())) {
                 return;
             }
         }

@@ -142,6 +142,11 @@ final class Prefetches {
         prefetch.isEnded = true;
     }
 
+    /** Returns true if the pull of {@code entry} would continue a prefetch. On the owner. */
+    boolean has(FileEntry entry) {
+        return current.containsKey(new Key(entry));
+    }
+
     private @Nullable Prefetch take(FileEntry entry) {
         Prefetch prefetch = current.get(new Key(entry));
         if (prefetch != null) {

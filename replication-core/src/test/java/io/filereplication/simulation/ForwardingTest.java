@@ -24,6 +24,7 @@ import java.util.TreeSet;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntPredicate;
+import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -46,9 +47,14 @@ final class ForwardingTest {
     private final Set<NodeId> askedForUploads = new HashSet<>();
 
     private BiConsumer<SimulatedNode, FetchItem> beforeFetch = (node, item) -> {};
+    /** The responses of node 2 to hold requests. */
+    private final List<Response> responses = new ArrayList<>();
+
     private int runningFetches;
     private Kernel kernel;
     private World world;
+
+    private record Response(HoldAnswer.State state, long tookNanos) {}
 
     @BeforeAll
     static void hearErrors() {
@@ -69,6 +75,31 @@ final class ForwardingTest {
                 assertThat(received(member)).isLessThan(content.length + RACE_BYTES);
                 assertThat(partials(member)).isEmpty();
             }
+        });
+    }
+
+    @Test
+    void theEndOfAnUploadNeedsNoPoll() {
+        run(3, () -> {
+            put(PATH, content(3 * CHUNK + CHUNK / 2), atByte(3 * CHUNK + CHUNK / 2 - 1, () -> pause(2 * SECOND)));
+
+            assertThat(responses).extracting(Response::state).containsExactly(HoldAnswer.State.HELD);
+        });
+    }
+
+    /** Two waiting responses would occupy both requests that the origin has for its small puts. */
+    @Test
+    void onlyOneResponseWaitsForUploadsThatEndTogether() {
+        run(3, () -> {
+            FilePath other = FilePath.of("d/other");
+            kernel.spawn(node(1).process(), "put", () -> put(other, content(SIZE), sent -> true));
+            pause(SECOND / 5);
+            put(PATH, content(SIZE), sent -> true);
+            awaitEverywhere(other);
+
+            assertThat(responses)
+                    .filteredOn(response -> response.tookNanos() > SECOND / 4)
+                    .hasSize(1);
         });
     }
 
@@ -437,6 +468,16 @@ final class ForwardingTest {
         @Override
         public boolean hasSmallLimits() {
             return false;
+        }
+
+        @Override
+        public List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+            long begun = kernel.now();
+            List<HoldAnswer> all = response.get();
+            if (node.id().equals(node(2).id()) && !files.get(0).isUpload()) {
+                responses.add(new Response(all.get(0).state(), kernel.now() - begun));
+            }
+            return all;
         }
 
         @Override

@@ -218,7 +218,7 @@ final class Life {
                     toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
                     return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
                             ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
-                            : made.hold(requester, toHold);
+                            : world.variant().hold(node, toHold, () -> made.hold(requester, toHold));
                 },
                 new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());

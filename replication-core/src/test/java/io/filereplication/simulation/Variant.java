@@ -1,5 +1,7 @@
 package io.filereplication.simulation;
 
+import io.filereplication.FileToHold;
+import io.filereplication.HoldAnswer;
 import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
@@ -11,10 +13,12 @@ import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
+import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Supplier;
 
 /** Where a test may put something else in the place of a part: a part with a bug that the checkers have to find. */
 interface Variant {
@@ -153,5 +157,10 @@ interface Variant {
 
     default PeerResolver resolver(PeerResolver resolver, SimulatedNode node) {
         return resolver;
+    }
+
+    /** Surrounds the response of {@code node} to a hold request or an offer. */
+    default List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+        return response.get();
     }
 }
