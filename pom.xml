@@ -403,11 +403,11 @@
               <!-- Keeps the digests of the tests' trees out of the user's home directory. -->
               <XDG_CACHE_HOME>${project.build.directory}/cache</XDG_CACHE_HOME>
             </environmentVariables>
-            <!-- A cluster test waits much, so five classes run at once. They keep two processors busy. More would cost time, because a cluster that waits for a processor still sends heartbeats. -->
-            <forkCount>5</forkCount>
+            <!-- A cluster test waits much, so six classes run at once. They keep two processors busy. More would cost time, because a cluster that waits for a processor still sends heartbeats. -->
+            <forkCount>6</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
-            <!-- Ends with the tests of snapshots, which wait least. -->
-            <runOrder>alphabetical</runOrder>
+            <!-- Begins with the classes that wait longest, and ends with the short ones of the package "cluster". -->
+            <runOrder>reversealphabetical</runOrder>
             <trimStackTrace>false</trimStackTrace>
           </configuration>
         </plugin>

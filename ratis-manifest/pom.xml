@@ -210,7 +210,7 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
-          <!-- Many of these tests wait for elections. Those of the package "plugin" wait longest, so they begin early. -->
+          <!-- Many of these tests wait for elections. Those of the packages "upgrade" and "plugin" wait longest, so they begin early. -->
           <forkCount>5</forkCount>
           <runOrder>reversealphabetical</runOrder>
         </configuration>

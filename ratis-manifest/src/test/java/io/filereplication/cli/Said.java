@@ -41,7 +41,7 @@ public record Said(int code, String out, String err) {
         return json(out);
     }
 
-    static List<JsonObject> json(String lines) {
+    public static List<JsonObject> json(String lines) {
         return lines.lines()
                 .map(line -> JsonParser.parseString(line).getAsJsonObject())
                 .toList();

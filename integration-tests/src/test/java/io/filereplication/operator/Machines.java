@@ -1,0 +1,240 @@
+package io.filereplication.operator;
+
+import io.filereplication.cluster.FaultyProxy.Outage;
+import io.filereplication.cluster.Member;
+import io.filereplication.cluster.S3Connection;
+import io.filereplication.cluster.TestCluster;
+import io.filereplication.operator.Machine.Entry;
+import io.filereplication.operator.Network.Link;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.NodeStatus;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.SizeInBytes;
+import org.apache.ratis.util.TimeDuration;
+
+/**
+ * A {@link TestCluster} of six machines, and the network between them. Only the operator's thread uses it.
+ *
+ * <p>Each node is started with its own links as the addresses of the others. It reaches a member that is newer than its list over the link
+ * that the group's configuration names, so a fault of one link can hit more than two nodes.
+ */
+final class Machines implements AutoCloseable {
+    static final int MIN_VOTERS = 3;
+    static final int MAX_VOTERS = 5;
+    /** Log entries between two snapshots. */
+    static final int SNAPSHOT_ENTRIES = 20;
+    /** The source of the links that a node names as its own addresses. */
+    private static final int ANYWHERE = 0;
+
+    final Network network = new Network();
+    final Duration electionTimeout;
+    private final AtomicReference<Ledger> ledger = new AtomicReference<>(new Ledger());
+    final Workload.Shared clients = new Workload.Shared(ledger::get);
+
+    private final TestCluster cluster;
+    private final Random seeds;
+    private final Path s3Keys;
+    private final List<Machine> machines = new ArrayList<>();
+    /** The lists that nodes were started with, oldest first. Each gives the machine of an id. */
+    private final List<Map<String, Integer>> lists = new ArrayList<>();
+
+    private final Map<Machine, Map<String, Integer>> listOf = new HashMap<>();
+
+    Machines(Path directory, Duration electionTimeout, long seed) throws IOException {
+        this.electionTimeout = electionTimeout;
+        this.seeds = new Random(seed);
+        this.s3Keys = S3Connection.writeKeys(directory.resolve("s3-keys"));
+        cluster = new TestCluster(directory, 0);
+        for (int i = 0; i <= MAX_VOTERS; i++) {
+            Machine machine = cluster.add((peer, disk, shared) -> new Machine(machines.size() + 1, peer, disk, shared));
+            Files.createDirectories(machine.storageRoot());
+            Files.createDirectories(machine.raftDirectory());
+            machines.add(machine);
+        }
+    }
+
+    Ledger ledger() {
+        return ledger.get();
+    }
+
+    void beginLedger() {
+        ledger.set(new Ledger());
+    }
+
+    List<Machine> spares() {
+        return machines.stream().filter(Machine::isSpare).toList();
+    }
+
+    List<Machine> installed() {
+        return machines.stream().filter(machine -> !machine.isSpare()).toList();
+    }
+
+    List<Machine> running() {
+        return machines.stream().filter(Machine::isRunning).toList();
+    }
+
+    Optional<Machine> withId(String id) {
+        return installed().stream().filter(machine -> machine.id().equals(id)).findAny();
+    }
+
+    /** The node that claims to lead in the highest term. */
+    Optional<Machine> leader() {
+        return running().stream()
+                .filter(machine -> machine.status().role() == NodeStatus.Role.LEADER)
+                .max(Comparator.comparingLong(machine -> machine.status().term()));
+    }
+
+    static List<String> members(Machine asked) {
+        return asked.status().members().stream()
+                .map(member -> member.id().value())
+                .sorted()
+                .toList();
+    }
+
+    /** Starts a stopped machine with a list of all installed ones. */
+    void start(Machine machine) throws IOException {
+        Map<String, Integer> list = new TreeMap<>();
+        installed().forEach(each -> list.put(each.id(), each.number));
+        if (list.size() >= MIN_VOTERS && !lists.contains(list)) {
+            lists.add(list);
+        }
+        start(machine, list);
+    }
+
+    /** Starts a stopped machine with a list of an earlier time. */
+    void startStale(Machine machine, Random random) throws IOException {
+        Map<String, Integer> list = new TreeMap<>(lists.get(random.nextInt(lists.size())));
+        list.values().remove(machine.number);
+        list.put(machine.id(), machine.number);
+        start(machine, list);
+    }
+
+    private void start(Machine machine, Map<String, Integer> list) throws IOException {
+        if (machine.isRunning()) {
+            return;
+        }
+        listOf.put(machine, list);
+        try {
+            FileReplicationNode node = builder(machine, list).build();
+            Workload workload =
+                    new Workload(machine.id(), node.files(), new Views(machine, node), clients, seeds.nextLong());
+            machine.started(new NodeProcess(machine.id(), node, ledger::get, workload, s3Keys));
+        } catch (IOException e) {
+            machine.failedToStart(String.valueOf(e.getMessage()));
+        }
+    }
+
+    void restart(Machine machine) throws IOException, InterruptedException {
+        machine.stop();
+        start(machine);
+    }
+
+    /** The settings of a machine without other members. */
+    FileReplicationNode.Builder builder(Machine machine) {
+        return builder(machine, Map.of(machine.id(), machine.number));
+    }
+
+    private FileReplicationNode.Builder builder(Machine machine, Map<String, Integer> list) {
+        List<RaftPeer> peers = new ArrayList<>();
+        list.forEach((id, number) -> peers.add(peer(machine.number, id, number)));
+        Entry entry = machine.entry();
+        boolean isListed = entry == Entry.LISTED || entry == Entry.LISTED_AND_JOINING;
+        return machine.nodeBuilder(RaftGroup.valueOf(cluster.id(), isListed ? peers : List.of()))
+                .setPeer(peer(ANYWHERE, machine.id(), machine.number))
+                .setAddresses(peers)
+                .setJoining(entry == Entry.JOINING || entry == Entry.LISTED_AND_JOINING)
+                .setFilter(machine.filter())
+                .setProperties(properties(machine));
+    }
+
+    /** The addresses for {@code member add}. */
+    RaftPeer peer(Machine machine) {
+        return peer(ANYWHERE, machine.id(), machine.number);
+    }
+
+    private RaftPeer peer(int from, String id, int to) {
+        return RaftPeer.newBuilder()
+                .setId(id)
+                .setAddress(network.address(
+                        new Link(from, to, false), cluster.peer(to).getAddress()))
+                .setDataStreamAddress(network.address(
+                        new Link(from, to, true), cluster.peer(to).getDataStreamAddress()))
+                .build();
+    }
+
+    private RaftProperties properties(Machine machine) {
+        RaftProperties properties = TestCluster.properties();
+        GrpcConfigKeys.Server.setPort(properties, Member.port(machine.peer().getAddress()));
+        NettyConfigKeys.DataStream.setPort(
+                properties, Member.port(machine.peer().getDataStreamAddress()));
+        TimeDuration timeout = TimeDuration.valueOf(electionTimeout.toMillis(), TimeUnit.MILLISECONDS);
+        RaftServerConfigKeys.Rpc.setTimeoutMin(properties, timeout);
+        RaftServerConfigKeys.Rpc.setTimeoutMax(properties, timeout.multiply(2));
+        // By default, a leader that has stepped down does not campaign for 10 s.
+        RaftServerConfigKeys.LeaderElection.setLeaderStepDownWaitTime(properties, timeout.multiply(2));
+        RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("2KB"));
+        RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf("2KB"));
+        RaftServerConfigKeys.Log.Appender.setBufferByteLimit(properties, SizeInBytes.valueOf("128KB"));
+        RaftServerConfigKeys.Log.setWriteBufferSize(properties, SizeInBytes.valueOf("256KB"));
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, SNAPSHOT_ENTRIES);
+        return properties;
+    }
+
+    void stop(List<Machine> stopped) throws IOException, InterruptedException {
+        TestCluster.together(stopped, Machine::stop);
+    }
+
+    /**
+     * Like {@code kill -9}: cuts every link that the nodes may use, and then leaves their disks as they are at that moment. A sole voter
+     * commits without any link, so it must be stopped instead.
+     */
+    void kill(List<Machine> killed) throws IOException, InterruptedException {
+        List<Machine> running = killed.stream().filter(Machine::isRunning).toList();
+        running.forEach(machine -> machine.process().workload().end());
+        Network.Cut cut =
+                network.inject(Outage.RESET, running.stream().map(this::linksOf).reduce(link -> false, Predicate::or));
+        TestCluster.together(running, Machine::crash);
+        network.mend(cut);
+    }
+
+    private Predicate<Link> linksOf(Machine machine) {
+        List<Integer> unlisted = installed().stream()
+                .filter(other -> !listOf.get(machine).containsKey(other.id()))
+                .map(other -> other.number)
+                .toList();
+        return link -> link.from() == machine.number || link.to() == machine.number || unlisted.contains(link.to());
+    }
+
+    @Override
+    public void close() {
+        network.mend();
+        try (network) {
+            cluster.close();
+        }
+    }
+
+    @Override
+    public String toString() {
+        return cluster.id().toString();
+    }
+}

@@ -1,0 +1,72 @@
+package io.filereplication.operator;
+
+import io.filereplication.operator.Campaign.Settings;
+import io.filereplication.time.Deadline;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Queue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The two forms of the campaign. CONTRIBUTING.md has the command for the long one. */
+class OperatorCampaignIT {
+    private static final String MINUTES = "campaign.minutes";
+    private static final int ROUNDS = 4;
+
+    /** Its timeouts are long enough for an overloaded machine. */
+    @ParameterizedTest
+    @ValueSource(longs = {81, 55})
+    @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theGroupSurvivesTheSeedsOfEachBuild(long seed) throws Exception {
+        run(seed, new Settings(ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5)));
+    }
+
+    /** Begins new seeds until the time or their number is used up, or one has failed. A seed waits much, so several run at once. */
+    @Test
+    @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theGroupSurvivesManySeeds() throws Exception {
+        Deadline end = Polling.deadline(Duration.ofMinutes(Long.parseLong(System.getProperty(MINUTES))));
+        long first = Long.getLong("campaign.first", System.currentTimeMillis() / 1000);
+        long seeds = Long.getLong("campaign.seeds", Long.MAX_VALUE);
+        int threads = Integer.getInteger("campaign.threads", 2);
+        Settings settings = new Settings(
+                Integer.getInteger("campaign.rounds", ROUNDS),
+                Duration.ofMillis(400),
+                Duration.ofSeconds(Long.getLong("campaign.bound", 120)));
+        AtomicLong begun = new AtomicLong();
+        Queue<Throwable> failures = new ConcurrentLinkedQueue<>();
+        Callable<Void> worker = () -> {
+            for (long i; failures.isEmpty() && !end.isOver() && (i = begun.getAndIncrement()) < seeds; ) {
+                try {
+                    run(first + i, settings);
+                } catch (AssertionError | Exception e) {
+                    failures.add(e);
+                }
+            }
+            return null;
+        };
+        ExecutorService workers = Executors.newFixedThreadPool(threads);
+        try {
+            var unused = workers.invokeAll(Collections.nCopies(threads, worker));
+        } finally {
+            workers.shutdown();
+        }
+        if (!failures.isEmpty()) {
+            throw new AssertionError(
+                    failures.peek().getMessage(), failures.peek().getCause());
+        }
+    }
+
+    private static void run(long seed, Settings settings) throws Exception {
+        System.out.println(new Campaign(seed, settings).run(Path.of("target", "campaign", "seed-" + seed)));
+    }
+}

@@ -1,0 +1,32 @@
+package io.filereplication.operator;
+
+import io.filereplication.time.Deadline;
+import java.time.Duration;
+import java.util.function.BooleanSupplier;
+
+/** A wait that may end without its condition, as most waits do while faults last. */
+final class Polling {
+    private static final long INTERVAL_MILLIS = 25;
+
+    private Polling() {}
+
+    static Deadline deadline(Duration timeout) {
+        return new Deadline(System::nanoTime, timeout);
+    }
+
+    /** Returns false after {@code timeout}. */
+    static boolean until(Duration timeout, BooleanSupplier condition) throws InterruptedException {
+        Deadline deadline = deadline(timeout);
+        while (!condition.getAsBoolean()) {
+            if (deadline.isOver()) {
+                return false;
+            }
+            Thread.sleep(INTERVAL_MILLIS);
+        }
+        return true;
+    }
+
+    static void pause(Duration time) throws InterruptedException {
+        Thread.sleep(time.toMillis());
+    }
+}

@@ -1,0 +1,98 @@
+package io.filereplication.operator;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.operator.Ledger.Sample;
+import io.filereplication.operator.Machine.Entry;
+import io.filereplication.plugin.RecoveryReport;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+
+/** {@code member recover}, which ends the guarantees of the former history, but must keep what the survivor itself has applied. */
+final class Recovery {
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(2);
+
+    private final Machines cluster;
+    private final Promise promise;
+
+    Recovery(Machines cluster, Promise promise) {
+        this.cluster = cluster;
+        this.promise = promise;
+    }
+
+    /** The runbook for a lost quorum: compares the survivors, recovers the best one, and empties the other Raft directories. */
+    String recoverBest() throws IOException, InterruptedException {
+        Map<Machine, RecoveryReport> reports = new HashMap<>();
+        cluster.stop(cluster.installed());
+        for (Machine machine : cluster.installed()) {
+            preview(machine).ifPresent(report -> reports.put(machine, report));
+        }
+        Optional<Machine> best = reports.keySet().stream()
+                .max(Comparator.comparing(
+                        reports::get,
+                        Comparator.comparingLong(RecoveryReport::lastTerm)
+                                .thenComparingLong(RecoveryReport::lastIndex)));
+        for (Machine machine : cluster.installed()) {
+            if (!best.equals(Optional.of(machine))) {
+                machine.uninstall(true);
+            }
+        }
+        promise.alarm();
+        if (best.isPresent()) {
+            return "recover " + best.get() + ": " + recover(best.get());
+        }
+        Machine founder = cluster.spares().get(0);
+        founder.install(Entry.LISTED, false);
+        cluster.start(founder);
+        return "no log is left, so " + founder + " begins a new group";
+    }
+
+    private Optional<RecoveryReport> preview(Machine machine) {
+        try {
+            return Optional.of(cluster.builder(machine).previewRecovery());
+        } catch (IOException e) {
+            return Optional.empty();
+        }
+    }
+
+    /** Recovers and starts {@code machine}, whatever the others do. */
+    String recover(Machine machine) throws IOException, InterruptedException {
+        machine.stop();
+        Optional<Sample> before = machine.lastSample().filter(unused -> !promise.isDamaged(machine.number));
+        RecoveryReport report;
+        try {
+            report = cluster.builder(machine).recover();
+        } catch (IOException e) {
+            if (before.isPresent()) {
+                throw new Violation("The undamaged " + machine + " cannot be recovered: " + e);
+            }
+            return e.getMessage();
+        }
+        promise.recovered(machine.id());
+        cluster.start(machine);
+        if (!machine.isRunning()
+                || !Polling.until(
+                        START_TIMEOUT,
+                        () -> Repair.succeeds(machine.node().files().awaitCurrent()))) {
+            throw new Violation("The recovered node does not work: " + machine.describe());
+        }
+        before.ifPresent(sample -> requireKept(sample, machine.manifest()));
+        return "from index " + report.lastIndex() + " of term " + report.lastTerm();
+    }
+
+    private static void requireKept(Sample before, Map<FilePath, FileEntry> after) {
+        for (FileEntry entry : before.files().values()) {
+            FileEntry now = after.get(entry.path());
+            if (Workload.isPermanent(entry.path())
+                    && (now == null
+                            || !now.hasContentOf(entry)
+                            || !now.createdAt().equals(entry.createdAt()))) {
+                throw new Violation("The recovery of " + before.node() + " turned " + entry + " into " + now);
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+package io.filereplication.operator;
+
+/**
+ * One thing that the operator does. A step names roles, not nodes, so that it depends on the seed alone.
+ *
+ * @param seed for the details, such as the part of a disk
+ */
+record Step(Action action, Who who, long seed) {
+    enum Action {
+        /** Gives the roles of {@link Who} to the present members. */
+        CAST,
+        STOP,
+        KILL,
+        START,
+        START_WITH_STALE_LIST,
+        TAKE_IMAGE,
+        /** Loses or rolls back a part of the disk, but only if the guarantees survive. */
+        DAMAGE,
+        /** The same, whatever it costs. */
+        DAMAGE_RECKLESSLY,
+        /** Loses the complete disk, but only if the guarantees survive. */
+        LOSE_DISK,
+        /** Loses the complete disk, whatever it costs. */
+        LOSE_DISK_RECKLESSLY,
+        /** Starts a spare machine, and runs {@code member add}. */
+        ADD,
+        /** Starts a spare machine that asks to join, or that wrongly lists itself as a first member. */
+        START_SPARE,
+        REMOVE,
+        REMOVE_BY_FORCE,
+        /** The leader removes itself with Ratis's {@code setConfiguration}, as an application may. */
+        RECONFIGURE,
+        /** Removes the member, and adds its machine under a new id. */
+        REPLACE,
+        RECOVER,
+        BACK_UP,
+        /** Cuts the links between these machines and the others, maybe in one direction only. */
+        PARTITION,
+        CUT_ONE_LINK,
+        /** Raft's messages pass, but files and snapshots do not reach these machines. */
+        STALL_DOWNLOADS,
+        /** The same, but the first machine of the cast can still send them. */
+        STALL_DOWNLOADS_EXCEPT_FROM_FIRST,
+        MEND_NETWORK,
+        /** Waits for a few acknowledged changes, or for some elections. */
+        WRITE,
+        /** Waits for so many changes that an absent member needs a snapshot. */
+        WRITE_MUCH,
+        /** Pauses the clients until the next {@code WRITE}. */
+        IDLE,
+        /** Pauses the clients, and waits for some elections or until the node has the leader's commit index. */
+        AWAIT_CATCH_UP,
+        /** Waits for a leader as long as a bootstrap waits for silent members. */
+        AWAIT_BOOTSTRAP
+    }
+
+    /** The cast is the members in a random order, with the leader last. */
+    enum Who {
+        NOBODY,
+        /** The leader of this moment. */
+        LEADER,
+        /** A random machine with a node, member or not. */
+        ANY,
+        /** A random member without a filter. */
+        UNFILTERED,
+        ALL,
+        FIRST,
+        ALL_BUT_FIRST,
+        /** The largest minority, from the beginning of the cast. */
+        MINORITY,
+        /** The member after the minority. */
+        NEXT
+    }
+
+    @Override
+    public String toString() {
+        return who == Who.NOBODY ? action.toString() : action + " " + who;
+    }
+}

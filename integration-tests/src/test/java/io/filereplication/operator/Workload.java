@@ -1,0 +1,246 @@
+package io.filereplication.operator;
+
+import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
+import io.filereplication.operator.Ledger.Call;
+import io.filereplication.operator.Ledger.Change;
+import io.filereplication.operator.Ledger.Outcome;
+import io.filereplication.operator.Ledger.Read;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.nio.channels.Channels;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+
+/**
+ * The client of one running node. It makes random calls on a thread of its own, and writes their outcomes into the ledger.
+ *
+ * <pre>
+ *   register/0 … 2     all clients put, delete and read these, mostly with a condition
+ *   table/n1a-17       a new file is put, and an old one deleted, in one change or in two
+ *   keep/…, hot/…      never deleted, so that no later change hides a loss. A filtered node excludes hot/
+ * </pre>
+ */
+final class Workload {
+    static final String HOT = "hot/";
+    static final String KEEP = "keep/";
+
+    private static final String TABLE = "table/";
+    private static final int REGISTERS = 3;
+    private static final int TABLE_FILES = 4;
+    private static final int MAX_PENDING = 3;
+
+    private final String id;
+    private final FileReplication files;
+    private final Views views;
+    private final Shared shared;
+    private final Random random;
+    private final AtomicInteger pending = new AtomicInteger();
+    private final Thread thread;
+    private volatile boolean isEnded;
+
+    /** The state that all clients of a cluster share. */
+    static final class Shared {
+        final Supplier<Ledger> ledger;
+        final AtomicInteger acknowledged = new AtomicInteger();
+        /** The contents that S3 clients have sent, in both directions. */
+        final Map<String, Sha256> contentOfEtag = new ConcurrentHashMap<>();
+
+        final Map<Sha256, String> etagOfContent = new ConcurrentHashMap<>();
+        private final AtomicInteger contents = new AtomicInteger();
+        volatile Pace pace = Pace.PAUSED;
+
+        Shared(Supplier<Ledger> ledger) {
+            this.ledger = ledger;
+        }
+    }
+
+    enum Pace {
+        PAUSED(20),
+        CALM(400),
+        BUSY(100);
+
+        private final int maxPauseMillis;
+
+        Pace(int maxPauseMillis) {
+            this.maxPauseMillis = maxPauseMillis;
+        }
+
+        Duration pause(Random random) {
+            return Duration.ofMillis(1 + random.nextInt(maxPauseMillis));
+        }
+    }
+
+    Workload(String id, FileReplication files, Views views, Shared shared, long seed) {
+        this.id = id;
+        this.files = files;
+        this.views = views;
+        this.shared = shared;
+        this.random = new Random(seed);
+        this.thread = new Thread(this::run, "campaign-client-" + id);
+        thread.setDaemon(true);
+    }
+
+    static boolean isPermanent(FilePath path) {
+        return path.startsWith(KEEP) || path.startsWith(HOT) || path.startsWith(S3Client.KEEP);
+    }
+
+    /** Starts the calls, and returns the client that makes those to the node's S3 endpoint. */
+    S3Client start(int s3Port) {
+        S3Client s3 = new S3Client(id, s3Port, this, shared);
+        s3.start(random);
+        thread.start();
+        return s3;
+    }
+
+    boolean isEnded() {
+        return isEnded;
+    }
+
+    void end() {
+        isEnded = true;
+    }
+
+    /** The calls of a closed node return at once. */
+    void awaitEnd() throws InterruptedException {
+        thread.join(Duration.ofMinutes(1).toMillis());
+    }
+
+    Views views() {
+        return views;
+    }
+
+    private void run() {
+        try {
+            while (!isEnded) {
+                Polling.pause(shared.pace.pause(random));
+                if (!isEnded && shared.pace != Pace.PAUSED && pending.get() < MAX_PENDING) {
+                    call();
+                }
+            }
+        } catch (InterruptedException | RuntimeException e) {
+            if (!isEnded) {
+                shared.ledger.get().violations.add("The client of " + id + " got " + e);
+            }
+        }
+    }
+
+    private void call() throws InterruptedException {
+        FilePath register = FilePath.of("register/" + random.nextInt(REGISTERS));
+        List<FileEntry> table = files.list(TABLE, null, 2 * TABLE_FILES);
+        Optional<FilePath> old = table.size() < TABLE_FILES
+                ? Optional.empty()
+                : Optional.of(table.get(random.nextInt(table.size())).path());
+        var unused = switch (random.nextInt(16)) {
+            case 0 -> put(KEEP);
+            case 1 -> put(HOT);
+            case 2 -> change(List.of(register), List.of(), false);
+            case 3, 4, 5 -> change(List.of(register), List.of(), true);
+            case 6 -> delete(register);
+            case 7, 8 -> old.map(this::delete).orElseGet(() -> put(TABLE));
+            case 9 -> put(TABLE);
+            case 10 -> change(List.of(newPath(TABLE)), old.stream().toList(), true);
+            case 11 -> {
+                views.view(shared.ledger.get());
+                yield null;
+            }
+            default -> read(register);
+        };
+    }
+
+    byte[] newContent() {
+        return ("content " + shared.contents.incrementAndGet()).getBytes(StandardCharsets.UTF_8);
+    }
+
+    FilePath newPath(String prefix) {
+        return FilePath.of(prefix + id + "-" + shared.contents.incrementAndGet());
+    }
+
+    /** Puts a new file. Any thread may call this. */
+    CompletableFuture<Outcome> put(String prefix) {
+        return change(List.of(newPath(prefix)), List.of(), false);
+    }
+
+    private CompletableFuture<Outcome> delete(FilePath path) {
+        return change(List.of(), List.of(path), true);
+    }
+
+    private CompletableFuture<Outcome> change(List<FilePath> puts, List<FilePath> deletes, boolean isConditional) {
+        Ledger ledger = shared.ledger.get();
+        Map<FilePath, Optional<FileEntry>> expected = new HashMap<>();
+        if (isConditional) {
+            puts.forEach(path -> expected.put(path, Optional.ofNullable(files.get(path))));
+            deletes.forEach(path -> expected.put(path, Optional.ofNullable(files.get(path))));
+        }
+        if (deletes.stream().anyMatch(path -> expected.get(path).isEmpty())) {
+            return CompletableFuture.completedFuture(Outcome.REJECTED);
+        }
+        long begin = ledger.now();
+        Map<FilePath, Sha256> digests = new HashMap<>();
+        CompletableFuture<?> committed;
+        try (FileChange change = files.change()) {
+            for (FilePath path : puts) {
+                byte[] content = newContent();
+                digests.put(path, Views.digest(content));
+                change.put(path, Channels.newChannel(new ByteArrayInputStream(content)), Attributes.NONE);
+            }
+            deletes.forEach(change::delete);
+            expected.forEach((path, entry) -> change.expect(path, entry.orElse(null)));
+            committed = change.commitAsync();
+        } catch (IOException | StorageException e) {
+            committed = CompletableFuture.failedFuture(e);
+        }
+        pending.incrementAndGet();
+        return committed.handle((entries, failure) -> {
+            // The node of a killed process lives on for a moment, but its clients would hear nothing.
+            Outcome outcome = isEnded ? Outcome.UNKNOWN : outcome(failure);
+            ledger.calls.add(new Call(
+                    id, views.history(), new Change(digests, deletes, expected), outcome, begin, ledger.now()));
+            if (outcome == Outcome.DONE) {
+                shared.acknowledged.incrementAndGet();
+            }
+            pending.decrementAndGet();
+            return outcome;
+        });
+    }
+
+    private static Outcome outcome(Throwable failure) {
+        Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+        if (cause instanceof ChangeRefusedException refused) {
+            return refused.reason() == ChangeRefusedException.Reason.CONFLICT ? Outcome.CONFLICT : Outcome.REJECTED;
+        }
+        return cause == null
+                ? Outcome.DONE
+                : cause instanceof TooFewCopiesException ? Outcome.REJECTED : Outcome.UNKNOWN;
+    }
+
+    private CompletableFuture<Void> read(FilePath path) {
+        Ledger ledger = shared.ledger.get();
+        long begin = ledger.now();
+        pending.incrementAndGet();
+        return files.awaitCurrent().whenComplete((current, failure) -> {
+            if (failure == null) {
+                Read read = new Read(path, Optional.ofNullable(files.get(path)));
+                ledger.calls.add(new Call(id, views.history(), read, Outcome.DONE, begin, ledger.now()));
+            }
+            pending.decrementAndGet();
+        });
+    }
+}

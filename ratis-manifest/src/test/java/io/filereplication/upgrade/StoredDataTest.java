@@ -1,0 +1,336 @@
+package io.filereplication.upgrade;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.cli.Said;
+import io.filereplication.disk.Names;
+import io.filereplication.node.RunningNode;
+import io.filereplication.node.config.NodeKeys;
+import io.filereplication.node.config.NodeSettings;
+import io.filereplication.s3.Call;
+import io.filereplication.testing.FreePorts;
+import java.io.StringReader;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.channels.FileChannel;
+import java.nio.channels.FileLock;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/**
+ * Opens the directories of three nodes that a released build wrote and that lost their power. Every file is whole on every node,
+ * deleted files and backups can be restored, an upload can be completed, and the group goes on.
+ * {@code write-stored-data.sh} wrote them and says what they contain.
+ */
+class StoredDataTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    private static final Path RELEASED = Path.of("src", "test", "resources", "released");
+    /** The addresses in the stored Raft log. */
+    private static final String PEERS = "n1=127.0.41.1:22301:22302,n2=127.0.41.2:22301:22302,n3=127.0.41.3:22301:22302";
+
+    /** 0.1.0 had no backups, and its nodes made no ids. */
+    private static final String FIRST_BUILD = "41f6ac2";
+
+    /** The archives before 0.3.0 have no S3 objects, no list of replaced files, and no backup of a prefix. */
+    private static final Pattern BEFORE_S3 = Pattern.compile("nodes-0\\.[12]\\.");
+
+    /** The state of the completed upload, that of the unfinished one, and its part. */
+    private static final int HIDDEN_FILES = 3;
+
+    /** 0.3.0 also kept the old path of a moved file. The trash does not, because the new path has the file. */
+    private static final String MOVED_AWAY = "copy.bin";
+
+    private static final List<String> NODES = List.of("n1", "n2", "n3");
+
+    @TempDir
+    Path home;
+
+    private final InetSocketAddress s3 = new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePorts.next());
+
+    static List<Path> archives() throws Exception {
+        try (Stream<Path> files = Files.list(RELEASED)) {
+            return files.filter(file -> file.toString().endsWith(".tar.gz")).toList();
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("archives")
+    void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
+        unpack(archive);
+        boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);
+        boolean hasS3 = !BEFORE_S3.matcher(archive.getFileName().toString()).lookingAt();
+        // Another run of this test on this machine would need the same addresses.
+        Path lock = Path.of(System.getProperty("java.io.tmpdir"), "file-replication-stored-data.lock");
+        try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+                FileLock held = channel.lock();
+                RunningNode n1 = start("n1", false);
+                RunningNode n2 = start("n2", hasS3);
+                RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId("n3")) {
+            assertThat(held.isValid()).isTrue();
+            List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json"))).stream()
+                    .filter(file -> !file.get("path").getAsString().equals(MOVED_AWAY))
+                    .toList();
+            theDeletedFilesMoveToTheTrash(deleted);
+            on("n2", "restore", paths(deleted)).succeeds();
+            awaitAllFiles();
+
+            List<JsonObject> registered = Said.json(Files.readString(home.resolve("registered.json")));
+            for (String node : NODES) {
+                List<JsonObject> listed = json(node, "ls");
+                assertThat(listed).hasSize(registered.size() + deleted.size());
+                assertThat(registered)
+                        .allSatisfy(old -> assertThat(listed)
+                                .anyMatch(now -> now.entrySet().containsAll(old.entrySet())));
+                assertThat(contents(listed)).containsAll(contents(deleted));
+                List<JsonObject> verified = json(node, "verify");
+                assertThat(verified.get(verified.size() - 1).get("whole").getAsInt())
+                        .isEqualTo(listed.size() + (hasS3 ? HIDDEN_FILES : 0));
+            }
+            assertThat(home.resolve("n3/files/stranger.txt")).hasContent("not registered");
+            try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
+                assertThat(kept.filter(file -> file.getFileName().toString().startsWith("foreign-")))
+                        .singleElement()
+                        .satisfies(file -> assertThat(file).hasContent("somebody else wrote this"));
+            }
+            await("the prefetch of a put that never ended is deleted")
+                    .atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(home.resolve("n2/files/.filereplication/partial"))
+                            .isEmptyDirectory());
+            assertThat(statistic("n3", "resumed_bytes"))
+                    .as("the half received file continues")
+                    .isPositive();
+            assertThat(statistic("n1", "pulled"))
+                    .as("n1 had every file but the restored ones and new/n2")
+                    .isLessThanOrEqualTo(deleted.size() + 1);
+
+            for (String node : NODES) {
+                put(node, "written by " + node);
+            }
+            awaitAllFiles();
+            for (String node : NODES) {
+                assertThat(home.resolve(node).resolve("files/new/n3")).hasContent("written by n3");
+            }
+            if (!isFirstBuild) {
+                assertThat(json("n1", "ls", "new/n3").get(0).get("origin").getAsString())
+                        .matches("n3-[a-z0-9]{5}");
+                isRestored("data/", home.resolve("backups"));
+            }
+            if (hasS3) {
+                theReplacedVersionsAreRestored();
+                theBackupOfAPrefixIsRestored();
+                isRestored("sales/", home.resolve("backups"));
+                theObjectsAreRead();
+                theUploadIsCompleted();
+            }
+        }
+    }
+
+    /** Emptying a part of the trash ends the round at once, for which the files of the older build wait. */
+    private void theDeletedFilesMoveToTheTrash(List<JsonObject> deleted) {
+        put("n2", "ends the round");
+        json("n2", "rm", "new/n2");
+        Said.run("", List.of("trash", "empty", "--dir", home.resolve("n2").toString(), "new/n2"))
+                .succeeds();
+        await("the deleted files have left kept/").atMost(TIMEOUT).until(() -> {
+            try (Stream<Path> kept = Files.list(home.resolve("n2/files/.filereplication/kept"))) {
+                return kept.noneMatch(file -> deleted.stream()
+                        .anyMatch(old -> file.getFileName()
+                                .toString()
+                                .equals(Names.of(
+                                        FilePath.of(old.get("path").getAsString()),
+                                        Sha256.parse(old.get("sha256").getAsString())))));
+            }
+        });
+        assertThat(contents(json("n2", "restore", "--list"))).isEqualTo(contents(deleted));
+    }
+
+    private void isRestored(String prefix, Path backup) {
+        List<JsonObject> before = json("n1", "ls", prefix);
+        on("n1", "rm", paths(before)).succeeds();
+
+        json("n1", "restore", "--from", backup.toString(), prefix);
+
+        assertThat(contents(json("n1", "ls", prefix))).isNotEmpty().isEqualTo(contents(before));
+    }
+
+    private void theReplacedVersionsAreRestored() throws Exception {
+        List<JsonObject> replaced = Said.json(Files.readString(home.resolve("replaced.json")));
+        assertThat(replaced).isNotEmpty();
+        for (JsonObject old : replaced) {
+            json(
+                    "n1",
+                    "restore",
+                    "--replace",
+                    "--from-version",
+                    old.get("version").getAsString(),
+                    "replaced.txt");
+
+            assertThat(contents(json("n1", "ls", "replaced.txt"))).isEqualTo(contents(List.of(old)));
+        }
+    }
+
+    private void theBackupOfAPrefixIsRestored() {
+        List<JsonObject> backups =
+                json("n1", "backup", "--check", home.resolve("backups").toString());
+        assertThat(backups)
+                .extracting(backup -> backup.get("prefix").getAsString())
+                .containsExactly("", "many/");
+
+        isRestored("many/", Path.of(backups.get(1).get("directory").getAsString()));
+    }
+
+    private void theObjectsAreRead() throws Exception {
+        assertThat(s3("GET", "/", "").all("Name")).contains("sales", "unused");
+        assertThat(s3("GET", "/sales?list-type=2", "").all("Key"))
+                .containsExactly("completed.csv", "folder/", "object.csv");
+        assertObject("/sales/object.csv", "an object", Call.hash("MD5", "an object"));
+        assertMultipartObject("/sales/completed.csv", "the end");
+    }
+
+    /** n1 began the upload and got its first part. */
+    private void theUploadIsCompleted() throws Exception {
+        Call.Response uploads = s3("GET", "/sales?uploads", "");
+        assertThat(uploads.all("Key")).containsExactly("unfinished.csv");
+        String upload = "/sales/unfinished.csv?uploadId=" + uploads.first("UploadId");
+        String first = s3("GET", upload, "").first("ETag");
+
+        String second =
+                s3("PUT", upload + "&partNumber=2", "a new end").headers().get("etag");
+        String part = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>";
+        s3(
+                "POST",
+                upload,
+                "<CompleteMultipartUpload>" + part.formatted(1, first) + part.formatted(2, second)
+                        + "</CompleteMultipartUpload>");
+
+        assertMultipartObject("/sales/unfinished.csv", "a new end");
+    }
+
+    private void assertMultipartObject(String target, String secondPart) throws Exception {
+        String firstPart = "a part\n".repeat(1 << 20).substring(0, 5 << 20);
+        byte[] digests = HexFormat.of().parseHex(Call.hash("MD5", firstPart) + Call.hash("MD5", secondPart));
+        assertObject(target, firstPart + secondPart, Call.hash("MD5", new String(digests, ISO_8859_1)) + "-2");
+    }
+
+    private void assertObject(String target, String content, String etag) throws Exception {
+        Call.Response object = s3("GET", target, "");
+        assertThat(object.body().equals(content))
+                .as("%s has its content", target)
+                .isTrue();
+        assertThat(object.headers())
+                .containsEntry("etag", '"' + etag + '"')
+                .containsEntry("content-type", "text/csv")
+                .containsEntry("x-amz-meta-owner", "tests");
+    }
+
+    /** Sends a request to n2 with the stored key. */
+    private Call.Response s3(String method, String target, String body) throws Exception {
+        Properties key = new Properties();
+        key.load(new StringReader(Files.readString(home.resolve("n2/s3-keys"))));
+        Call.Response response = new Call(s3, Instant.now(), method, target)
+                .key(key.getProperty("aws_access_key_id"), key.getProperty("aws_secret_access_key"))
+                .body(body)
+                .send();
+        assertThat(response.outcome()).as("%s %s", method, target).isEqualTo("200");
+        return response;
+    }
+
+    /** A member is well when it has applied the log. It may still pull the newest files then. */
+    private void awaitAllFiles() {
+        await("all members are well")
+                .atMost(TIMEOUT)
+                .untilAsserted(() -> on("n1", "status", List.of("--check")).succeeds());
+        NODES.forEach(node -> json(node, "catch-up", "--wait", TIMEOUT.toSeconds() + "s"));
+    }
+
+    private long statistic(String node, String name) {
+        JsonObject status = json(node, "status", "--local").get(0);
+        JsonObject member = status.getAsJsonArray("members").get(0).getAsJsonObject();
+        return member.getAsJsonObject("statistics").get(name).getAsLong();
+    }
+
+    /** The fields that a restored file keeps. */
+    private static List<String> contents(List<JsonObject> entries) {
+        return entries.stream()
+                .map(entry -> entry.get("path") + " " + entry.get("sha256") + " " + entry.get("attributes"))
+                .toList();
+    }
+
+    /** Keeps the files' times and the holes of the log segments. The inodes are new. */
+    private void unpack(Path archive) throws Exception {
+        Process tar = new ProcessBuilder(
+                        "tar",
+                        "--extract",
+                        "--no-same-owner",
+                        "--file",
+                        archive.toAbsolutePath().toString())
+                .directory(home.toFile())
+                .inheritIO()
+                .start();
+        assertThat(tar.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
+        assertThat(tar.exitValue()).isZero();
+    }
+
+    private RunningNode start(String id, boolean servesS3) throws Exception {
+        String address = servesS3 ? "127.0.0.1:" + s3.getPort() : "";
+        return RunningNode.start(NodeSettings.of(
+                home.resolve(id),
+                Map.of(NodeKeys.ID, id, NodeKeys.PEERS, PEERS, NodeKeys.HTTP, NodeSettings.OFF, NodeKeys.S3, address)));
+    }
+
+    /** The node has no id in its settings. Its list has the name of this machine in its place. */
+    private RunningNode startWithItsStoredId(String listed) throws Exception {
+        String machine = System.getenv("HOSTNAME");
+        if (machine == null || machine.isBlank()) {
+            machine = InetAddress.getLocalHost().getHostName();
+        }
+        String peers = PEERS.replace(listed + "=", machine + "=");
+        return RunningNode.start(NodeSettings.of(
+                home.resolve(listed),
+                Map.of(NodeKeys.JOIN, "true", NodeKeys.PEERS, peers, NodeKeys.HTTP, NodeSettings.OFF)));
+    }
+
+    private static List<String> paths(List<JsonObject> entries) {
+        return entries.stream().map(entry -> entry.get("path").getAsString()).toList();
+    }
+
+    private Said on(String node, String command, List<String> arguments) {
+        return Said.run("", command(node, command, arguments));
+    }
+
+    private List<JsonObject> json(String node, String command, String... arguments) {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        all.add("--json");
+        return on(node, command, all).succeeds().json();
+    }
+
+    private void put(String node, String text) {
+        Said.run(text, command(node, "put", List.of("-", "new/" + node))).succeeds();
+    }
+
+    private List<String> command(String node, String command, List<String> arguments) {
+        List<String> all =
+                new ArrayList<>(List.of(command, "--dir", home.resolve(node).toString()));
+        all.addAll(arguments);
+        return all;
+    }
+}
