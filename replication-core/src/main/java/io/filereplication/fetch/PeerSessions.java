@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.random.RandomGenerator;
@@ -33,7 +34,7 @@ final class PeerSessions {
     private static final Logger LOG = LoggerFactory.getLogger(PeerSessions.class);
 
     private static final long HELLO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
-    private static final long POLL_INTERVAL_NANOS = Duration.ofMillis(10).toNanos();
+
     /** The backoff after a failed handshake while the old session is still usable. */
     static final Duration RENEWAL_PAUSE = Duration.ofMinutes(1);
     /** The maximum age of a session that could not be renewed. A server keeps a session for an hour. */
@@ -93,7 +94,9 @@ final class PeerSessions {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         Hello hello;
         long wait = 0;
+        CompletableFuture<Void> released;
         synchronized (peer) {
+            released = peer.released;
             long now = waiting.nanoTime();
             ClientSession session = usable(peer, now);
             hello = session == null || joinsRenewal ? peer.takeUnattended() : null;
@@ -110,7 +113,7 @@ final class PeerSessions {
         if (wait <= 0) {
             return open(server, peer, hello, waiting, timeout);
         }
-        waiting.sleepSlice(Math.min(wait, timeout.toNanos()));
+        waiting.awaitSlice(released, Math.min(wait, timeout.toNanos()));
         return null;
     }
 
@@ -233,6 +236,7 @@ final class PeerSessions {
             if (isPending) {
                 synchronized (peer) {
                     peer.unattended = hello;
+                    peer.release();
                 }
             } else {
                 end(peer, hello, opened, failure);
@@ -328,6 +332,14 @@ final class PeerSessions {
         /** The handshake in flight, while no worker is waiting for its response. */
         private @Nullable Hello unattended;
 
+        /** Completes when a worker ends the handshake, or leaves it unattended. Has only waiters, and no callbacks. */
+        private CompletableFuture<Void> released = new CompletableFuture<>();
+
+        private void release() {
+            released.complete(null);
+            released = new CompletableFuture<>();
+        }
+
         private @Nullable Hello takeUnattended() {
             Hello hello = unattended;
             unattended = null;
@@ -337,7 +349,7 @@ final class PeerSessions {
         /** The time to wait before the next handshake. Throws the failure of the last handshake while that still applies. */
         private long nanosToNextHello(long now) throws FetchException {
             if (awaitingResponse) {
-                return POLL_INTERVAL_NANOS;
+                return Long.MAX_VALUE;
             }
             long left = saidHello ? HELLO_INTERVAL_NANOS - (now - helloNanos) : 0;
             if (left > 0 && failure != null) {
@@ -359,6 +371,7 @@ final class PeerSessions {
         }
 
         private void end(@Nullable ClientSession opened, @Nullable FetchException failed) {
+            release();
             awaitingResponse = false;
             failure = failed;
             if (opened != null) {

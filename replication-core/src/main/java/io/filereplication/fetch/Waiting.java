@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -63,6 +64,14 @@ final class Waiting {
         check();
         if (nanos > 0) {
             scheduler.sleep(Duration.ofNanos(Math.min(nanos, SLICE.toNanos())));
+        }
+    }
+
+    /** Like {@link #sleepSlice}, but ends with {@code event}. */
+    void awaitSlice(CompletableFuture<?> event, long nanos) throws FetchException, InterruptedException {
+        check();
+        if (nanos > 0) {
+            scheduler.await(event, Duration.ofNanos(Math.min(nanos, SLICE.toNanos())));
         }
     }
 
