@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
 public final class WriteQuorum {
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int MAX_MESSAGES_PER_QUEUE = 2;
-    /** Leaves at least one message to each queue, and one of the member's four permits to other groups. */
+    /** Leaves at least one message to each queue, and one of the member's four permits to the {@link Forwarder} and to other groups. */
     private static final int MAX_MESSAGES_PER_MEMBER = 3;
 
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(10), Duration.ofSeconds(1));
@@ -554,13 +554,15 @@ public final class WriteQuorum {
         } catch (FetchException e) {
             LOG.debug("request to {} to hold {} files failed", member.id, requests.size(), e);
             String reason = e.kind().documentedName().replace('_', ' ');
-            requests.forEach(request -> failed(request, reason));
+            // The requests of other groups may have the member's permits for a moment.
+            boolean isBrief = e.kind() == FetchException.Kind.BUSY;
+            requests.forEach(request -> failed(request, reason, isBrief));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            requests.forEach(request -> failed(request, "this node is closing"));
+            requests.forEach(request -> failed(request, "this node is closing", false));
         } catch (RuntimeException e) {
             log.error(LOG, "a request to {} to hold files failed unexpectedly", member.id, e);
-            requests.forEach(request -> failed(request, "an unexpected failure"));
+            requests.forEach(request -> failed(request, "an unexpected failure", false));
         } finally {
             List<Batch> answered = new ArrayList<>();
             synchronized (this) {
@@ -678,9 +680,9 @@ public final class WriteQuorum {
                 Duration.ofNanos(Math.max(maxNanos, WHILE_FETCHING.first().toNanos())));
     }
 
-    private void failed(HoldRequest request, String why) {
+    private void failed(HoldRequest request, String why, boolean isBrief) {
         synchronized (this) {
-            request.pause = BACKOFF.max();
+            request.pause = isBrief ? request.pause : BACKOFF.max();
             again(request, BACKOFF, why);
             replace(request);
         }

@@ -58,7 +58,7 @@ final class HoldRequests {
      */
     private final Map<Content, Hold> recent = new LinkedHashMap<>();
 
-    /** The requesters for whose upload a response waits. Only one does, so that their other puts always have a free request. */
+    /** The requesters for whose upload a response waits. Only one does, because two would occupy both requests for their small puts. */
     private final Set<NodeId> awaitingUpload = ConcurrentHashMap.newKeySet();
 
     private record Content(FilePath path, Sha256 sha256, long sizeBytes) {

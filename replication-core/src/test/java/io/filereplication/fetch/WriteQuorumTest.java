@@ -44,6 +44,9 @@ class WriteQuorumTest {
     /** Files for which every member is busy. */
     private final Set<FileToHold> waiting = new HashSet<>();
 
+    /** The failure of the members that say nothing. */
+    private FetchException.Kind failure = FetchException.Kind.UNREACHABLE;
+
     private final List<NodeId> asked = new ArrayList<>();
     private final WriteQuorum holders = new WriteQuorum(
             SELF,
@@ -74,7 +77,7 @@ class WriteQuorumTest {
         asked.add(member);
         Supplier<HoldAnswer> answer = says.get(member);
         if (answer == null) {
-            throw new FetchException(FetchException.Kind.UNREACHABLE, member + " is gone");
+            throw new FetchException(failure, member + " is gone");
         }
         return files.stream()
                 .map(file -> waiting.contains(file) ? HoldAnswer.BUSY : answer.get())
@@ -112,6 +115,17 @@ class WriteQuorumTest {
         says.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> held = put(8 * MIB);
         time.advance(Duration.ofMillis(160));
+
+        hasRound(B, manifest.round());
+        time.advance(Duration.ofMillis(20));
+
+        assertThat(held).isCompleted();
+    }
+
+    @Test
+    void aMemberWithoutAFreePermitGetsTheRequestAgainSoon() {
+        failure = FetchException.Kind.BUSY;
+        CompletableFuture<Long> held = put(10);
 
         hasRound(B, manifest.round());
         time.advance(Duration.ofMillis(20));
