@@ -7,6 +7,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -18,7 +19,6 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.apache.ratis.io.MD5Hash;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.FileInfo;
@@ -152,15 +152,19 @@ final class SnapshotFiles implements StateMachineStorage {
         refresh();
     }
 
-    private void syncTree(Path root) throws IOException {
-        try (Stream<Path> below = Files.walk(root)) {
-            for (Path path : below.sorted(Comparator.reverseOrder()).toList()) {
-                try {
-                    disk.sync(path);
-                } catch (NoSuchFileException e) {
-                    LOG.debug("{} was an old snapshot and has been deleted meanwhile", path, e);
+    /** Not {@link Files#walk}, which fails if a file is deleted meanwhile. */
+    private void syncTree(Path path) throws IOException {
+        try {
+            if (Files.isDirectory(path, LinkOption.NOFOLLOW_LINKS)) {
+                try (DirectoryStream<Path> children = Files.newDirectoryStream(path)) {
+                    for (Path child : children) {
+                        syncTree(child);
+                    }
                 }
             }
+            disk.sync(path);
+        } catch (NoSuchFileException e) {
+            LOG.debug("{} was an old snapshot and has been deleted meanwhile", path, e);
         }
     }
 

@@ -455,6 +455,13 @@ public final class LocalDisk implements Disk {
         } catch (NoSuchFileException e) {
             return null;
         } catch (IOException e) {
+            for (String above = Names.directoryOf(name);
+                    !closed && !above.isEmpty();
+                    above = Names.directoryOf(above)) {
+                if (Files.isRegularFile(place(above))) {
+                    return null; // a switch has replaced the directory
+                }
+            }
             throw failed("open " + path, e, 0);
         }
     }

@@ -95,6 +95,15 @@ final class LocalDiskTest extends DiskContract {
         }
     }
 
+    @Test
+    void aFileIsMissingIfAFileHasReplacedItsDirectory() throws Exception {
+        try (Disk disk = disk()) {
+            disk.write("d").close();
+
+            assertThat(disk.read("d/e/file")).isNull();
+        }
+    }
+
     /** Other users must not read unverified or deleted files. */
     @Test
     void onlyTheOwnerGetsIntoTheOwnDirectory() throws Exception {
