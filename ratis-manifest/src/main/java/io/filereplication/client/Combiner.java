@@ -19,7 +19,8 @@ import org.jspecify.annotations.Nullable;
  * poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
  *
  * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. A lone caller never waits. Changes that are not
- * ready with their batch continue alone, so a full disk or a filter delays nobody else.
+ * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
+ * the next batch up to its timeout.
  *
  * <p>This class decides only <em>when</em> a step runs. Each {@link Proposal} decides whether it may enter the log, and has its own outcome.
  * Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting changes.

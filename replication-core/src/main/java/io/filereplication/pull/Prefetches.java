@@ -38,7 +38,8 @@ import org.slf4j.LoggerFactory;
  * <p>A worker fetches only chunks that the origin has already, so none waits for a client. Each upload has a worker when it needs one. If uploads
  * queued for workers, members that relay to each other could wait in a circle.
  *
- * <p>The {@link Owner} decides when a prefetch begins, takes a step and ends. Workers do the I/O.
+ * <p>The {@link Owner} decides when a prefetch begins, takes a step and ends. Workers do the I/O. They share volatile fields with the owner, because a
+ * running fetch follows the growing end of its upload.
  */
 final class Prefetches {
     static final int MAX_UPLOADS = 2 * Forwarder.MAX_UPLOADS;

@@ -49,7 +49,7 @@ import org.slf4j.LoggerFactory;
  * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
  * the hold still on its way takes over that pull. Either continues the bytes that {@link Prefetches} got while the client sent them.
  *
- * <p>A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
+ * <p>A running pull returns to Queued if it needs another peer or a hash first. A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
  * <em>deferred</em>, and a scan finds it again.
  *
  * <p>Only the {@link Owner} uses this class. The methods that say "on a worker" reach the state through it. An event may be older than the
@@ -270,7 +270,7 @@ final class Pulls {
      * Lets a pull serve a hold request. That is the waiting pull of the registered file if there is one, because a put may bring the only good
      * copy. If a running pull has the partial file, the requester must ask again.
      *
-     * @return the hold that now waits or runs, or null if a pull without a hold is running
+     * @return the hold, which has ended already if pulling is stopped or its line is full; null if a pull without a hold is running
      */
     @Nullable
     Hold hold(FileEntry entry) {

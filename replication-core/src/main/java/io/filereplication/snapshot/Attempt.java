@@ -38,6 +38,8 @@ import org.slf4j.LoggerFactory;
  * that offer the snapshot, and small ones share one. If a member fails, the next one sends the rest. The attempt
  * ends when each file is here or was rejected by all members.
  *
+ * <p>The puller's queue does not serve these files: they have no version, path or switch, and their state machine may have no puller.
+ *
  * <p>Thread-safe. {@link #best} and {@link #run} block, and leave nothing running.
  */
 final class Attempt {
