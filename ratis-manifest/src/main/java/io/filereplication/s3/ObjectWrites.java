@@ -14,10 +14,11 @@ import java.time.InstantSource;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -88,34 +89,33 @@ final class ObjectWrites {
                     return put(request, body);
                 }));
         Instant now = clock.instant();
-        Supplier<Optional<Attributes>> overPresent = () -> {
+        Function<@Nullable FileEntry, Optional<Attributes>> over = present -> {
             try {
-                return Optional.of(Metadata.of(request).attributes(body.etag(), Map.of(), files.get(path), now));
+                return Optional.of(Metadata.of(request).attributes(body.etag(), Map.of(), present, now));
             } catch (S3Exception e) {
                 return Optional.empty();
             }
         };
         FileEntry seen = files.get(path);
-        Optional<Attributes> attributes = overPresent.get();
+        Optional<Attributes> attributes = over.apply(seen);
         if (attributes.isEmpty()) {
             return Workers.now(again);
         }
         return namespace
-                .commitIf(
-                        body.put(path, attributes.get()),
-                        () -> namespace.hasBucket(request.bucket())
-                                && overPresent.get().equals(attributes)
-                                && keepsLastModified(files.get(path), seen, now))
+                .commitIf(body.put(path, attributes.get()), () -> {
+                    FileEntry present = files.get(path);
+                    return namespace.hasBucket(request.bucket())
+                            && (Objects.equals(present, seen)
+                                    || (over.apply(present).equals(attributes) && keepsLastModified(present, now)));
+                })
                 .thenApply(entries -> Reply.empty(200).with(body))
                 .exceptionallyCompose(failure ->
                         Workers.isConflict(failure) ? Workers.now(again) : CompletableFuture.failedFuture(failure));
     }
 
-    /** Returns false if a put that began at {@code begun}, and respects the time of {@code seen}, might look older than {@code present}. */
-    private static boolean keepsLastModified(@Nullable FileEntry present, @Nullable FileEntry seen, Instant begun) {
-        return present == null
-                || present.equals(seen)
-                || !Metadata.lastModified(present).isAfter(begun);
+    /** Returns false if a put that began at {@code begun} might look older than {@code present}. */
+    private static boolean keepsLastModified(@Nullable FileEntry present, Instant begun) {
+        return present == null || !Metadata.lastModified(present).isAfter(begun);
     }
 
     CompletableFuture<Reply> copy(Request request, Operations.Caller caller) throws S3Exception {

@@ -91,6 +91,9 @@ final class Journal implements AutoCloseable {
     private final GroupId group;
     private final NodeLog log;
     private final ConcurrentSkipListMap<FilePath, PublishedFile> published = new ConcurrentSkipListMap<>();
+    /** Makes each lookup and each change of {@link #published}. */
+    private final RecentPaths<PublishedFile> byPath = new RecentPaths<>(published);
+
     /** Guards each change of {@link #published}, so that both agree. */
     private final ContentIndex index = new ContentIndex();
     /** The files that have lost their path and are still in {@code kept/}, by their name there. */
@@ -223,7 +226,7 @@ final class Journal implements AutoCloseable {
 
     /** Reads the journal with this number. Returns false if its beginning is incomplete; the readable part is still loaded. */
     private boolean read(long found) throws StorageException {
-        published.clear();
+        published.keySet().forEach(path -> byPath.set(path, null));
         index.clear();
         removed.clear();
         notes.clear();
@@ -345,7 +348,7 @@ final class Journal implements AutoCloseable {
     /** Adds the path's current file to its former files, and returns that list. */
     private List<PublishedFile> formerOf(FilePath path) {
         List<PublishedFile> files = former.computeIfAbsent(path, key -> new ArrayList<>());
-        PublishedFile now = published.get(path);
+        PublishedFile now = byPath.get(path);
         if (now != null) {
             files.add(now);
         }
@@ -406,12 +409,12 @@ final class Journal implements AutoCloseable {
 
     @Nullable
     PublishedFile get(FilePath path) {
-        return published.get(path);
+        return byPath.get(path);
     }
 
     /** Returns true if the path has this content and no running switch changes the path. */
     boolean has(FileEntry entry) {
-        PublishedFile file = published.get(entry.path());
+        PublishedFile file = byPath.get(entry.path());
         return file != null && file.has(entry) && !isChanging(entry.path());
     }
 
@@ -445,7 +448,7 @@ final class Journal implements AutoCloseable {
     List<PublishedFile> inTheWayOf(FilePath path) {
         List<PublishedFile> found = new ArrayList<>();
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
-            PublishedFile file = published.get(above);
+            PublishedFile file = byPath.get(above);
             if (file != null) {
                 found.add(file);
             }
@@ -478,7 +481,7 @@ final class Journal implements AutoCloseable {
     }
 
     private Stream<PublishedFile> find(Stream<FilePath> paths, Sha256 sha256) {
-        return paths.map(published::get)
+        return paths.map(byPath::get)
                 .filter(file -> file != null && file.entry().sha256().equals(sha256));
     }
 
@@ -522,7 +525,7 @@ final class Journal implements AutoCloseable {
     /** Marks a file as doubtful, because another program has changed or removed it. Only in memory; the next process detects the change again. */
     void doubt(PublishedFile file) {
         synchronized (index) {
-            if (file.equals(published.get(file.path()))) {
+            if (file.equals(byPath.get(file.path()))) {
                 set(file.path(), file.doubted());
             }
         }
@@ -531,7 +534,7 @@ final class Journal implements AutoCloseable {
     /** Gives the path a file, or none. Returns its former file. */
     private @Nullable PublishedFile set(FilePath path, @Nullable PublishedFile file) {
         synchronized (index) {
-            PublishedFile before = file == null ? published.remove(path) : published.put(path, file);
+            PublishedFile before = byPath.set(path, file);
             index.replace(before, file);
             return before;
         }
@@ -555,7 +558,7 @@ final class Journal implements AutoCloseable {
         List<PublishedFile> given = new ArrayList<>();
         List<FilePath> taken = new ArrayList<>();
         for (FilePath path : unsettled) {
-            PublishedFile file = published.get(path);
+            PublishedFile file = byPath.get(path);
             if (file != null && file.isStill(disk.stat(path.value()))) {
                 given.add(file);
             } else {
