@@ -458,7 +458,7 @@ public final class LocalDisk implements Disk {
             for (String above = Names.directoryOf(name);
                     !closed && !above.isEmpty();
                     above = Names.directoryOf(above)) {
-                if (Files.isRegularFile(place(above))) {
+                if (Files.isRegularFile(place(above)) || Files.notExists(place(above))) {
                     return null; // a switch has replaced the directory
                 }
             }

@@ -554,7 +554,7 @@ public final class WriteQuorum {
         } catch (FetchException e) {
             LOG.debug("request to {} to hold {} files failed", member.id, requests.size(), e);
             String reason = e.kind().documentedName().replace('_', ' ');
-            // The requests of other groups may have the member's permits for a moment.
+            // Often brief, for example while other groups have the member's permits.
             boolean isBrief = e.kind() == FetchException.Kind.BUSY;
             requests.forEach(request -> failed(request, reason, isBrief));
         } catch (InterruptedException e) {

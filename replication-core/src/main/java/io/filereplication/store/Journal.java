@@ -17,6 +17,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -485,8 +486,9 @@ final class Journal implements AutoCloseable {
                 .filter(file -> file != null && file.entry().sha256().equals(sha256));
     }
 
-    ConcurrentSkipListMap<FilePath, PublishedFile> published() {
-        return published;
+    /** A live view, in path order. */
+    Map<FilePath, PublishedFile> published() {
+        return Collections.unmodifiableMap(published);
     }
 
     /** The files that have lost their path, by their name in {@code kept/}. The collector removes those that leave {@code kept/}. */
