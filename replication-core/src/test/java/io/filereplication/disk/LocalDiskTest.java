@@ -17,11 +17,13 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreFixture;
+import io.filereplication.time.Deadline;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
@@ -84,8 +86,9 @@ final class LocalDiskTest extends DiskContract {
                 return true;
             });
             new Thread(switches).start();
+            Deadline deadline = new Deadline(System::nanoTime, Duration.ofMinutes(1));
             try {
-                while (!switches.isDone()) {
+                while (!switches.isDone() && !deadline.isOver()) {
                     assertThat(disk.list("d")).isSubsetOf("file");
                     disk.requireChangeable("d/file", new HashSet<>());
                 }

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 /** The map runs the steps of another thread inside its own methods. */
@@ -35,6 +36,19 @@ final class RecentPathsTest {
             return before;
         }
     });
+
+    @Test
+    void onlyTheFirstLookupSearchesTheMap() {
+        AtomicInteger searches = new AtomicInteger();
+        afterGet = searches::incrementAndGet;
+
+        assertThat(paths.get(PATH)).isNull();
+        assertThat(paths.get(PATH)).isNull();
+        paths.set(PATH, 1);
+        assertThat(paths.get(PATH)).isEqualTo(1);
+
+        assertThat(searches).hasValue(1);
+    }
 
     @Test
     void aLookupThatAChangeOvertakesLeavesNoOldValue() {
