@@ -52,6 +52,8 @@ public final class LocalDisk implements Disk {
     /** In a directory with this mode bit, only the owner of a file or of the directory may replace or delete the file. */
     private static final int STICKY = 01000;
 
+    private static final String LOCK = Names.OWN + "/lock";
+
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
     private static final long FULL_MARGIN_BYTES = 1 << 20;
 
@@ -73,6 +75,7 @@ public final class LocalDisk implements Disk {
     private final FileStore store;
     private final RootLock lock;
     private final LocalChecks.User user;
+    private final String notDirectory;
     private final ReadAccess readers;
     private final Consumer<String> warnings;
     private final AtomicBoolean hasGrantFailed = new AtomicBoolean();
@@ -91,6 +94,7 @@ public final class LocalDisk implements Disk {
         this.store = store;
         this.lock = lock;
         this.user = user;
+        this.notDirectory = reasonBelow(place(LOCK));
         this.readers = readers;
         this.warnings = warnings;
     }
@@ -120,7 +124,7 @@ public final class LocalDisk implements Disk {
             if (!Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {
                 Files.createDirectory(own, OWNER_ONLY);
             }
-            lock = RootLock.take(identity, own.resolve("lock"));
+            lock = RootLock.take(identity, root.resolve(LOCK));
             if (lock == null) {
                 throw new StorageException(
                         StorageException.Kind.BUSY,
@@ -164,13 +168,27 @@ public final class LocalDisk implements Disk {
         try {
             requireOpen();
             return seen(path);
-        } catch (NoSuchFileException e) {
-            return nothing();
         } catch (IOException e) {
-            if (!closed && !Files.exists(path) && isFree(name)) {
-                return nothing(); // for example, a file has the name of a directory above
+            // The second case is a name that cannot be reached, for example in a loop of links.
+            if (isMissing(e) || (!closed && !Files.exists(path) && isFree(name))) {
+                return nothing();
             }
             throw failed("look at " + path, e, 0);
+        }
+    }
+
+    /** Includes a name below a file. Judges by the failure alone, because a switch may have changed the names again since. */
+    private boolean isMissing(IOException failure) {
+        return failure instanceof NoSuchFileException || reason(failure).equals(notDirectory);
+    }
+
+    /** Provokes ENOTDIR, which has no exception type, and whose text depends on the locale. */
+    private static String reasonBelow(Path file) {
+        try {
+            FileChannel.open(file.resolve("below")).close();
+            throw new IllegalStateException(file + " is a directory");
+        } catch (IOException e) {
+            return reason(e);
         }
     }
 
@@ -452,15 +470,9 @@ public final class LocalDisk implements Disk {
                 }
             }
             return new LocalReader(path, channel, seen.stamp());
-        } catch (NoSuchFileException e) {
-            return null;
         } catch (IOException e) {
-            for (String above = Names.directoryOf(name);
-                    !closed && !above.isEmpty();
-                    above = Names.directoryOf(above)) {
-                if (Files.isRegularFile(place(above)) || Files.notExists(place(above))) {
-                    return null; // a switch has replaced the directory
-                }
+            if (isMissing(e)) {
+                return null;
             }
             throw failed("open " + path, e, 0);
         }

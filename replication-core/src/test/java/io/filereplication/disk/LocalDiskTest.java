@@ -76,25 +76,58 @@ final class LocalDiskTest extends DiskContract {
     @Test
     void aDirectoryThatIsPrunedMeanwhileDeniesNoAccess() throws Exception {
         try (Disk disk = disk()) {
-            FutureTask<Boolean> switches = new FutureTask<>(() -> {
-                for (int i = 0; i < 3_000; i++) {
-                    disk.makeDirectory("d");
-                    disk.write("d/file").close();
-                    disk.delete("d/file");
-                    disk.delete("d");
-                }
-                return true;
+            race(() -> makeAndPruneDirectory(disk), () -> {
+                assertThat(disk.list("d")).isSubsetOf("file");
+                disk.requireChangeable("d/file", new HashSet<>());
             });
-            new Thread(switches).start();
-            Deadline deadline = new Deadline(System::nanoTime, Duration.ofMinutes(1));
-            try {
-                while (!switches.isDone() && !deadline.isOver()) {
-                    assertThat(disk.list("d")).isSubsetOf("file");
-                    disk.requireChangeable("d/file", new HashSet<>());
+        }
+    }
+
+    @Test
+    void readsFindTheFileOrNothingWhileADirectoryAndAFileTakeTurnsAtOneName() throws Exception {
+        try (Disk disk = disk()) {
+            Step switches = () -> {
+                makeAndPruneDirectory(disk);
+                disk.write("d").close();
+                disk.delete("d");
+            };
+            race(switches, () -> {
+                try (Disk.Reader in = disk.read("d/file")) {
+                    assertThat(in == null || in.stamp().sizeBytes() == 0).isTrue();
                 }
-            } finally {
-                switches.get(1, TimeUnit.MINUTES);
+                Disk.Seen seen = disk.stat("d/file");
+                assertThat(seen == null || seen.isFile()).isTrue();
+            });
+        }
+    }
+
+    private static void makeAndPruneDirectory(Disk disk) throws StorageException {
+        disk.makeDirectory("d");
+        disk.write("d/file").close();
+        disk.delete("d/file");
+        disk.delete("d");
+    }
+
+    private interface Step {
+        void run() throws StorageException;
+    }
+
+    /** Repeats {@code check} while another thread repeats {@code change}. */
+    private static void race(Step change, Step check) throws Exception {
+        FutureTask<Boolean> changes = new FutureTask<>(() -> {
+            for (int i = 0; i < 3_000; i++) {
+                change.run();
             }
+            return true;
+        });
+        new Thread(changes).start();
+        Deadline deadline = new Deadline(System::nanoTime, Duration.ofMinutes(1));
+        try {
+            while (!changes.isDone() && !deadline.isOver()) {
+                check.run();
+            }
+        } finally {
+            changes.get(1, TimeUnit.MINUTES);
         }
     }
 
