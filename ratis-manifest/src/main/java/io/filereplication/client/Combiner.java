@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * Takes the small changes of this node through their steps together, one batch at a time. A batch shares a hold request for each voter, a
  * poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
  *
- * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. A lone caller never waits. Changes that are not
+ * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. Nobody waits after a batch of one caller. Changes that are not
  * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
  * the next batch up to its timeout.
  *

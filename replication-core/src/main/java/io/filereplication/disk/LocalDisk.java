@@ -38,8 +38,10 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.StampedLock;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,6 +55,7 @@ public final class LocalDisk implements Disk {
     private static final int STICKY = 01000;
 
     private static final String LOCK = Names.OWN + "/lock";
+    private static final int NAMING_LOCKS = 64;
 
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
     private static final long FULL_MARGIN_BYTES = 1 << 20;
@@ -79,6 +82,8 @@ public final class LocalDisk implements Disk {
     private final ReadAccess readers;
     private final Consumer<String> warnings;
     private final AtomicBoolean hasGrantFailed = new AtomicBoolean();
+    private final List<StampedLock> namingLocks =
+            Stream.generate(StampedLock::new).limit(NAMING_LOCKS).toList();
     private volatile boolean closed;
 
     private LocalDisk(
@@ -185,7 +190,7 @@ public final class LocalDisk implements Disk {
     /** Provokes ENOTDIR, which has no exception type, and whose text depends on the locale. */
     private static String reasonBelow(Path file) {
         try {
-            FileChannel.open(file.resolve("below")).close();
+            Files.createDirectory(file.resolve("below")); // needs no descriptor, so it has no other failure
             throw new IllegalStateException(file + " is a directory");
         } catch (IOException e) {
             return reason(e);
@@ -450,9 +455,47 @@ public final class LocalDisk implements Disk {
         return names;
     }
 
+    /**
+     * Java cannot stat an open file, so the stamp comes from the name. If the name has got a file meanwhile, the stamp may belong to other bytes,
+     * even if it is the same as before: a path gets its old inode back when a content returns. The file is then opened again, under the lock.
+     */
     @Override
     public @Nullable Reader read(String name) throws StorageException {
-        Path path = place(name);
+        StampedLock naming = namingLock(name);
+        long version = naming.tryOptimisticRead();
+        Reader reader = openAndStat(place(name));
+        if (reader == null || naming.validate(version)) {
+            return reader;
+        }
+        reader.close();
+        long held = naming.readLock();
+        try {
+            return openAndStat(place(name));
+        } finally {
+            naming.unlockRead(held);
+        }
+    }
+
+    private StampedLock namingLock(String name) {
+        return namingLocks.get(Math.floorMod(name.hashCode(), NAMING_LOCKS));
+    }
+
+    private interface Naming {
+        Path run() throws IOException;
+    }
+
+    /** Runs a system call that gives {@code name} to an existing file; see {@link #read}. */
+    private void giveName(String name, Naming call) throws IOException {
+        StampedLock naming = namingLock(name);
+        long held = naming.writeLock();
+        try {
+            call.run();
+        } finally {
+            naming.unlockWrite(held);
+        }
+    }
+
+    private @Nullable Reader openAndStat(Path path) throws StorageException {
         try {
             requireOpen();
             if (!seen(path).isFile()) {
@@ -462,14 +505,13 @@ public final class LocalDisk implements Disk {
             FileChannel channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
             Seen seen = null;
             try {
-                // Stat after the open: if the attributes match a known file, the channel refers to that file.
                 seen = seen(path);
             } finally {
-                if (seen == null) {
+                if (seen == null || !seen.isFile()) {
                     Closer.closeQuietly(channel);
                 }
             }
-            return new LocalReader(path, channel, seen.stamp());
+            return seen.isFile() ? new LocalReader(path, channel, seen.stamp()) : null;
         } catch (IOException e) {
             if (isMissing(e)) {
                 return null;
@@ -505,7 +547,7 @@ public final class LocalDisk implements Disk {
     @Override
     public void link(String name, String other) throws StorageException {
         try {
-            Files.createLink(place(other), place(name));
+            giveName(other, () -> Files.createLink(place(other), place(name)));
         } catch (NoSuchFileException | FileAlreadyExistsException e) {
             throw failed("link " + name + " to " + other, e, 0);
         } catch (IOException | UnsupportedOperationException e) {
@@ -606,7 +648,7 @@ public final class LocalDisk implements Disk {
             grant(place(name));
         }
         try {
-            Files.move(place(name), place(other), StandardCopyOption.ATOMIC_MOVE);
+            giveName(other, () -> Files.move(place(name), place(other), StandardCopyOption.ATOMIC_MOVE));
         } catch (IOException e) {
             throw failed("rename " + name + " to " + other, e, 1);
         }

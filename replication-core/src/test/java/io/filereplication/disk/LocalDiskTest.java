@@ -101,6 +101,27 @@ final class LocalDiskTest extends DiskContract {
         }
     }
 
+    /** The store serves a file under the digest of its stamp, and a path gets its old inode back when a content returns. */
+    @Test
+    void aReaderHasTheStampOfItsOwnBytesWhileTwoFilesTakeTurnsAtOneName() throws Exception {
+        try (Disk disk = disk()) {
+            Files.write(root().resolve("short"), new byte[1]);
+            Files.write(root().resolve("long"), new byte[2]);
+            disk.link("long", "file");
+            Step switches = () -> {
+                for (String version : List.of("short", "long")) {
+                    disk.link(version, "kept");
+                    disk.rename("kept", "file");
+                }
+            };
+            race(switches, () -> {
+                try (Disk.Reader in = disk.read("file")) {
+                    assertThat(in.stamp().sizeBytes()).isEqualTo(in.read(ByteBuffer.allocate(3), 0));
+                }
+            });
+        }
+    }
+
     private static void makeAndPruneDirectory(Disk disk) throws StorageException {
         disk.makeDirectory("d");
         disk.write("d/file").close();
