@@ -10,6 +10,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -81,11 +82,14 @@ final class S3Stores {
 
     /** Starts {@code fr node} with the launcher and the jar of the archive. */
     String fr(int nodes, String javaOptions) throws IOException, InterruptedException {
-        Path fr = Files.createDirectory(servers.home.resolve("bin")).resolve("fr");
-        Files.copy(PRODUCT.resolve("src/distribution/bin/fr"), fr);
+        Path fr = install("bin/fr");
         Path jar = Files.createDirectory(servers.home.resolve("lib")).resolve("file-replication.jar");
         Files.copy(newestJar(), jar);
         String javaHome = System.getProperty("java.home");
+        // Like the image. The training has fixed ports, so it needs a network of its own.
+        if (OwnNetwork.isInside()) {
+            servers.run("env", "JAVA_HOME=" + javaHome, install("libexec/train").toString());
+        }
         servers.run(javaHome + "/bin/java", "-jar", jar.toString(), "secret", "generate", "secret");
         Path keys = S3Connection.writeKeys(servers.home.resolve("s3-keys"));
         List<String> peers = IntStream.range(0, nodes)
@@ -102,7 +106,15 @@ final class S3Stores {
             command.addAll(peers);
             servers.start(port, Map.of("JAVA_HOME", javaHome, "JDK_JAVA_OPTIONS", options), command);
         }
-        return "this build with its defaults: three copies; a quorum has fsynced bytes and log before the reply";
+        return "this build with its defaults: three copies; a quorum has fsynced bytes and log before the reply"
+                + (Files.exists(jar.resolveSibling("node.aot")) ? "; with the image's ahead-of-time cache" : "");
+    }
+
+    private Path install(String script) throws IOException {
+        Path copy = servers.home.resolve(script);
+        Files.createDirectories(copy.getParent());
+        Files.copy(PRODUCT.resolve("src/distribution/" + script), copy);
+        return Files.setPosixFilePermissions(copy, PosixFilePermissions.fromString("rwx------"));
     }
 
     private static Path newestJar() throws IOException {
