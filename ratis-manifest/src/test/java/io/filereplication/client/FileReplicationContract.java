@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatNullPointerException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
+import static org.assertj.core.api.Assertions.tuple;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
@@ -487,8 +488,8 @@ abstract class FileReplicationContract {
         FileEntry good = files().put(FilePath.of("versions/a"), source("good"), HOT);
         FileEntry mistake = put("versions/a", "mistake");
         await().untilAsserted(() -> assertThat(files().versions("versions/"))
-                .extracting(DeletedFile::entry)
-                .containsExactly(good));
+                .extracting(file -> file.entry().version(), file -> file.entry().attributes())
+                .containsExactly(tuple(good.version(), HOT)));
         assertThat(files().deleted("versions/")).isEmpty();
 
         try (FileChange change = files().change()) {

@@ -11,6 +11,7 @@ import io.filereplication.pull.Pull.Queued;
 import io.filereplication.pull.Pull.Running;
 import io.filereplication.pull.Pull.Stage;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
@@ -143,6 +144,10 @@ final class Pulls {
             counters.add(PullNumber.SUPERSEDED); // a later event has the newer version
         } else if (files.isPublished(entry)) {
             counters.add(parts.selection().isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
+            PublishedFile file = files.published(entry.path());
+            if (file != null && file.hasOlderAttributesThan(entry)) {
+                files.attributesChanged(entry); // the same bytes were put again before their delete reached the disk
+            }
             endIdlePull(entry);
             parts.waiters().arrived(entry);
         } else if (!add(entry, Occasion.REGISTERED)) {

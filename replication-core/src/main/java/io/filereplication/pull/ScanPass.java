@@ -142,6 +142,8 @@ final class ScanPass {
             FileEntry registered = manifest.get(file.path());
             if (registered == null || (!registered.hasContentOf(file.entry()) && !selection.wants(registered))) {
                 paths.add(file.path());
+            } else if (file.hasOlderAttributesThan(registered)) {
+                files.attributesChanged(registered); // a snapshot announces no single change
             }
             cursor = file.path();
         }

@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
@@ -13,12 +12,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings new attributes of unchanged files into the journal, in the background. Otherwise a restore would bring back the attributes that a
- * file had when it was published. Thread-safe.
+ * Brings new attributes of unchanged files into the journal, in the background or before the next switch. Otherwise a restore would bring
+ * back the attributes that a file had when it was published. Thread-safe.
  */
 final class ChangedAttributes {
     private static final Logger LOG = LoggerFactory.getLogger(ChangedAttributes.class);
-    /** Further files keep their old attributes in the journal. */
+    /** Further files keep their old attributes in the journal until a scan finds them. */
     private static final int MAX_WAITING = 16_384;
 
     private final StoreParts parts;
@@ -37,11 +36,11 @@ final class ChangedAttributes {
         synchronized (this) {
             isFirst = waiting.isEmpty();
             if (waiting.size() < MAX_WAITING) {
-                waiting.put(Names.of(entry), entry);
+                waiting.merge(Names.of(entry), entry, (one, other) -> one.lsn().isAfter(other.lsn()) ? one : other);
             }
         }
         if (isFirst) {
-            parts.host().scheduler().executeSoon(this::record);
+            parts.host().scheduler().executeSoon(this::lockAndRecord);
         }
     }
 
@@ -51,44 +50,34 @@ final class ChangedAttributes {
         return taken;
     }
 
-    private void record() {
+    private void lockAndRecord() {
         parts.switching().lock();
         try {
-            List<PublishedFile> published = new ArrayList<>();
-            List<DeletedFile> deleted = new ArrayList<>();
-            for (FileEntry entry : take()) {
-                PublishedFile file = journal.get(entry.path());
-                Removed former = journal.removed().get(Names.of(entry));
-                if (file != null && isOutdated(file.entry(), entry)) {
-                    published.add(new PublishedFile(entry, file.stamp(), file.isDoubted()));
-                } else if (former != null && isOutdated(former.entry(), entry)) {
-                    deleted.add(new DeletedFile(entry, former.file().at()));
-                }
-            }
-            if ((!published.isEmpty() || !deleted.isEmpty()) && journal.trusts(parts.manifest())) {
-                // The journal's own index, because this record says nothing about other entries of the log.
-                JournalRecord record = new JournalRecord(
-                        JournalRecord.Part.CHANGE,
-                        parts.now(),
-                        journal.appliedIndex(),
-                        published,
-                        List.of(),
-                        deleted,
-                        Map.of());
-                journal.write(record);
-                journal.apply(record);
-            }
-        } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot record new attributes; a restore of these files gives the old ones", e);
+            record();
         } finally {
             parts.switching().unlock();
         }
     }
 
-    /** A restart replays old entries of the log, which must not replace newer ones. */
-    private static boolean isOutdated(FileEntry known, FileEntry entry) {
-        return known.hasContentOf(entry)
-                && entry.lsn().isAfter(known.lsn())
-                && !known.attributes().equals(entry.attributes());
+    /** Records the waiting attributes. Requires the store's lock. */
+    void record() {
+        List<PublishedFile> files = new ArrayList<>();
+        for (FileEntry entry : take()) {
+            PublishedFile file = journal.get(entry.path());
+            if (file != null && file.hasOlderAttributesThan(entry)) {
+                files.add(new PublishedFile(entry, file.stamp(), file.isDoubted()));
+            }
+        }
+        if (files.isEmpty() || !journal.trusts(parts.manifest())) {
+            return;
+        }
+        try {
+            // The journal's own index, because this record says nothing about other entries of the log.
+            JournalRecord record = JournalRecord.ofSwitch(parts.now(), journal.appliedIndex(), files, List.of());
+            journal.write(record);
+            journal.apply(record);
+        } catch (StorageException e) {
+            parts.log().failure(LOG, "cannot record new attributes; the next scan tries again", e);
+        }
     }
 }

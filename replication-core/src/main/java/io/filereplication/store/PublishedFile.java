@@ -6,7 +6,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import org.jspecify.annotations.Nullable;
 
-/** A file that this node has published: its entry, and its attributes at that time. Thread-safe. */
+/** A file that this node has published: its entry, and its stamp at that time. Thread-safe. */
 public final class PublishedFile {
     /** May be replaced by an equal object of the manifest, to save memory with a million files. */
     private FileEntry entry;
@@ -21,7 +21,7 @@ public final class PublishedFile {
         this.inode = doubted ? ~stamp.inode() : stamp.inode();
     }
 
-    /** The registered entry at the time of publishing. */
+    /** The registered entry at the time of publishing, or of a later change of its attributes. */
     public FileEntry entry() {
         return entry;
     }
@@ -58,6 +58,13 @@ public final class PublishedFile {
     /** Returns true if the file has the content of {@code other} and is not doubtful. */
     boolean has(FileEntry other) {
         return !isDoubted() && entry.hasContentOf(other);
+    }
+
+    /** Returns true if {@code other} is a later entry of this content with other attributes. A restart replays earlier entries too. */
+    public boolean hasOlderAttributesThan(FileEntry other) {
+        return other.lsn().isAfter(entry.lsn())
+                && entry.hasContentOf(other)
+                && !entry.attributes().equals(other.attributes());
     }
 
     /** Replaces the entry by the manifest's equal object. */

@@ -49,6 +49,7 @@ final class Publisher {
     private final Contents contents;
     private final Reuse reuse;
     private final Leftovers leftovers;
+    private final ChangedAttributes attributes;
     private final NodeLog log;
     private final Lock switching;
     /** The last failure to remove the file of a path. */
@@ -56,7 +57,7 @@ final class Publisher {
 
     private final List<Consumer<Switched>> watchers = new CopyOnWriteArrayList<>();
 
-    Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers) {
+    Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers, ChangedAttributes attributes) {
         this.parts = parts;
         this.disk = parts.disk();
         this.manifest = parts.manifest();
@@ -68,6 +69,7 @@ final class Publisher {
         this.contents = contents;
         this.reuse = reuse;
         this.leftovers = leftovers;
+        this.attributes = attributes;
     }
 
     /** See {@link LocalFiles#watchSwitches}. */
@@ -175,6 +177,8 @@ final class Publisher {
      */
     private @Nullable List<PublishedFile> run(List<Publishing> files, List<FilePath> taken, boolean together)
             throws StorageException {
+        // After the checks of the manifest, so that the old files have their last attributes, and before newest().
+        attributes.record();
         rejectShared(files, taken, together);
         Switch names = new Switch(disk, journal, kept, log);
         taken.forEach(names::take);
@@ -354,6 +358,7 @@ final class Publisher {
                 }
             }
             if (!taken.isEmpty()) {
+                attributes.record();
                 run(names, taken).forEach(file -> removals.put(file.path(), new Removal(file, false)));
             }
             return paths.stream().map(removals::get).toList();

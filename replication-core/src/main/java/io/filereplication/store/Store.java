@@ -113,8 +113,8 @@ public final class Store implements LocalFiles {
         this.reuse = new Reuse(parts, contents);
         this.receiver = new Receiver(parts, contents, reuse);
         this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(begunMillis));
-        this.publisher = new Publisher(parts, contents, reuse, leftovers);
         this.attributes = new ChangedAttributes(parts);
+        this.publisher = new Publisher(parts, contents, reuse, leftovers, attributes);
         this.puts = new Puts(parts, contents, reuse, maxPuts);
     }
 

@@ -92,9 +92,11 @@ final class StoreTest {
     }
 
     @Test
-    void aReplacedVersionHasItsLastAttributesAfterARestart() throws Exception {
+    void aReplacedVersionHasItsLastAttributesAlthoughTheWorkersAreLate() throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
         Attributes hot = Attributes.of(Map.of("tier", "hot"));
+        List<Runnable> late = new ArrayList<>();
+        fixture.scheduler.executeWith(late::add);
         store.attributesChanged(new FileEntry(
                 A,
                 first.sha256(),
@@ -104,8 +106,12 @@ final class StoreTest {
                 hot,
                 first.lsn(),
                 new Lsn(2, 0)));
-        fixture.scheduler.fireTimers();
+        fixture.scheduler.executeWith(Runnable::run);
         pull("d/a", TWO, 3);
+        fixture.manifest.round(fixture.manifest.round() + 1);
+        store.collect();
+        assertThat(kept()).isEmpty();
+        late.forEach(Runnable::run);
         restart();
 
         assertThat(store.deleted(""))
