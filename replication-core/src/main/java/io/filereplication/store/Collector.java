@@ -441,8 +441,9 @@ final class Collector {
     }
 
     /** Deletes the file now if allowed. Otherwise {@link #collect} deletes it later. */
-    void tryDelete(Kept file) {
-        if (isAllowed() && !journal.removed().containsKey(file.name())) {
+    void tryDelete(String name) {
+        Kept file = kept.get(name);
+        if (file != null && isAllowed() && !journal.removed().containsKey(name)) {
             delete(file, host.manifest().round());
         }
     }

@@ -38,6 +38,8 @@ final class KeptFiles {
     private final Disk disk;
     private final List<Lock> locks;
     private final Map<String, Kept> files = new ConcurrentHashMap<>();
+    /** Reference counts, by name: an equal put may publish the file of a put, whose use must hold when the file loses its path again. */
+    private final Map<String, Integer> uses = new ConcurrentHashMap<>();
     /** The names of the files above 1 MiB. Names of one content are neighbours, because they begin with its digest. */
     private final NavigableSet<String> large = new ConcurrentSkipListSet<>();
     /** Number of changes of names in {@code kept/}. */
@@ -59,7 +61,7 @@ final class KeptFiles {
         REJECTED
     }
 
-    /** One kept file and its reference count. The name's lock guards the round and the count. */
+    /** One kept file. The name's lock guards the round. */
     static final class Kept {
         private final String name;
         private volatile long sizeBytes;
@@ -74,8 +76,6 @@ final class KeptFiles {
         private volatile @Nullable FilePath path;
         /** The last round in which this node promised, or may have promised, to hold the file. */
         private long round = NEVER;
-
-        private int uses;
 
         private Kept(String name) {
             this.name = name;
@@ -269,8 +269,7 @@ final class KeptFiles {
                 changes.incrementAndGet();
                 file = put(name, stamp, path, true);
             }
-            file.uses++;
-            return file;
+            return used(file);
         } finally {
             lock.unlock();
         }
@@ -282,9 +281,7 @@ final class KeptFiles {
         try {
             rename(Names.inPartial(partialName), Names.inKept(name), stamp);
             changes.incrementAndGet();
-            Kept file = put(name, stamp, path, true);
-            file.uses++;
-            return file;
+            return used(put(name, stamp, path, true));
         } finally {
             lock.unlock();
         }
@@ -311,8 +308,7 @@ final class KeptFiles {
                 file.sharing = sharing;
                 file.stamp = stamp;
             }
-            file.uses++;
-            return file;
+            return used(file);
         } finally {
             lock.unlock();
         }
@@ -337,8 +333,7 @@ final class KeptFiles {
             }
             // The file was registered until now, so this node may have promised it, at the latest in the current round.
             file.round = round.getAsLong();
-            file.uses++;
-            return file;
+            return used(file);
         } finally {
             lock.unlock();
         }
@@ -399,8 +394,7 @@ final class KeptFiles {
             changes.incrementAndGet();
             Kept file = put(name, stamp, path, isIntact, true);
             file.round = round.getAsLong();
-            file.uses++;
-            return file;
+            return used(file);
         } finally {
             lock.unlock();
         }
@@ -430,8 +424,7 @@ final class KeptFiles {
                 }
                 file = put(name, seen.stamp(), path, false, true);
             }
-            file.uses++;
-            return file;
+            return used(file);
         } finally {
             lock.unlock();
         }
@@ -514,22 +507,20 @@ final class KeptFiles {
         Lock lock = lock(name);
         try {
             Kept file = files.get(name);
-            if (file != null) {
-                file.uses++;
-            }
-            return file;
+            return file == null ? null : used(file);
         } finally {
             lock.unlock();
         }
     }
 
+    /** Requires the lock. */
+    private Kept used(Kept file) {
+        uses.merge(file.name, 1, Integer::sum);
+        return file;
+    }
+
     void release(Kept file) {
-        Lock lock = lock(file.name);
-        try {
-            file.uses--;
-        } finally {
-            lock.unlock();
-        }
+        uses.computeIfPresent(file.name, (name, count) -> count == 1 ? null : count - 1);
     }
 
     /**
@@ -714,7 +705,7 @@ final class KeptFiles {
 
     /** Requires the lock. */
     private boolean isFree(Kept file, long before) {
-        return file.uses == 0 && file.round < before && files.get(file.name) == file;
+        return !uses.containsKey(file.name) && file.round < before && files.get(file.name) == file;
     }
 
     /** Returns true if this node promised the file in round {@code since} or later. */

@@ -373,7 +373,7 @@ final class Puts {
             }
             puts.decrementAndGet();
             kept.release(file);
-            collector.tryDelete(file);
+            collector.tryDelete(file.name());
         }
     }
 

@@ -98,6 +98,31 @@ final class CollectorTest {
         assertIsKeptUntilRound(3);
     }
 
+    /** A put counts this node as a holder in each round that it tries, and may have no other holder. */
+    @Test
+    void sparesTheBytesOfAPutThatAnEqualPutHasPublishedMeanwhile() throws Exception {
+        PendingFile slow = put(store, "a", CONTENT);
+        deletedLongAgo();
+        fixture.manifest.round(3);
+        store.collect();
+        assertThat(isKept()).isTrue();
+
+        FileEntry registered = entry("a", CONTENT, 3);
+        fixture.manifest.register(registered);
+        slow.close();
+        var unused = StoreFixture.publish(store, registered, new byte[0]); // no peer has the bytes
+        assertThat(disk.bytes("a")).isEqualTo(CONTENT);
+    }
+
+    @Test
+    void theLastOfTwoEqualPutsDeletesTheSpareCopy() throws Exception {
+        PendingFile first = put(store, "a", CONTENT);
+        fixture.pull(store, "a", CONTENT, 1);
+        put(store, "a", CONTENT).close();
+        first.close();
+        assertThat(isKept()).isFalse();
+    }
+
     private void assertCanBeRestored(FileEntry file) throws Exception {
         fixture.manifest.round(fixture.manifest.round() + 1);
         store.collect();
