@@ -130,6 +130,10 @@ final class Pulls {
 
     /** The log has registered {@code entry}, or a caller wants it. If the filter excludes the file, an older copy is removed. */
     void onRegistered(FileEntry entry) {
+        PublishedFile file = files.published(entry.path());
+        if (file != null && file.isOlderThan(entry)) {
+            files.attributesChanged(entry); // the same bytes were put again before they lost the path here
+        }
         FileEntry wanted = endOutdated(entry.path());
         if (life == Life.REPLAYING) {
             return;
@@ -144,10 +148,6 @@ final class Pulls {
             counters.add(PullNumber.SUPERSEDED); // a later event has the newer version
         } else if (files.isPublished(entry)) {
             counters.add(parts.selection().isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
-            PublishedFile file = files.published(entry.path());
-            if (file != null && file.hasOlderAttributesThan(entry)) {
-                files.attributesChanged(entry); // the same bytes were put again before their delete reached the disk
-            }
             endIdlePull(entry);
             parts.waiters().arrived(entry);
         } else if (!add(entry, Occasion.REGISTERED)) {

@@ -77,7 +77,8 @@ final class ChangedAttributes {
             journal.write(record);
             journal.apply(record);
         } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot record new attributes; the next scan tries again", e);
+            parts.log()
+                    .failure(LOG, "cannot record new attributes; until a scan does, a restore gives the old ones", e);
         }
     }
 }

@@ -44,7 +44,7 @@ import java.util.TreeMap;
  * @param part the part of the journal that contains the record
  * @param atMillis time of writing. In the beginning of a journal: the time of the last {@link Note#DISTRUST}, or 0
  * @param appliedIndex the manifest's applied index on this node
- * @param given files that got their path
+ * @param given files that got their path, or a new stamp or new attributes
  * @param taken paths that lost their file
  * @param deleted in the beginning of a journal: files that were deleted earlier. Later: kept files that were deleted before they got their
  *     path

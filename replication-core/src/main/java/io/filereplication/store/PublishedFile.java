@@ -60,11 +60,13 @@ public final class PublishedFile {
         return !isDoubted() && entry.hasContentOf(other);
     }
 
-    /** Returns true if {@code other} is a later entry of this content with other attributes. A restart replays earlier entries too. */
+    /** Returns true if {@code other} is a later entry of this content. After a restart, each change of its attributes counts as later. */
+    public boolean isOlderThan(FileEntry other) {
+        return other.lsn().isAfter(entry.lsn()) && entry.hasContentOf(other);
+    }
+
     public boolean hasOlderAttributesThan(FileEntry other) {
-        return other.lsn().isAfter(entry.lsn())
-                && entry.hasContentOf(other)
-                && !entry.attributes().equals(other.attributes());
+        return isOlderThan(other) && !entry.attributes().equals(other.attributes());
     }
 
     /** Replaces the entry by the manifest's equal object. */

@@ -660,8 +660,16 @@ public final class Store implements LocalFiles {
     @Override
     public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
         // A published file is recorded when it loses its path.
-        List<FileEntry> unpublished =
-                entries.stream().filter(entry -> !journal.has(entry)).toList();
+        List<FileEntry> unpublished = new ArrayList<>();
+        for (FileEntry entry : entries) {
+            PublishedFile file = journal.get(entry.path());
+            if (file != null && file.isOlderThan(entry)) {
+                attributes.add(entry);
+            }
+            if (!journal.has(entry)) {
+                unpublished.add(entry);
+            }
+        }
         List<DeletedFile> deleted = new ArrayList<>();
         Predicate<FileEntry> isMoved = Moves.among(unpublished.isEmpty() ? List.of() : entries, puts);
         for (FileEntry entry : unpublished) {

@@ -58,7 +58,7 @@ public record StoredJournal(
         }
     }
 
-    /** The puller hears a change before the manifest shows it as applied, so a file can be one entry ahead of the index in its record. */
+    /** The puller hears a change before the manifest shows it as applied, so a switch can be one entry ahead of the index in its record. */
     private static long lastIndex(Journal journal) {
         long next = journal.appliedIndex() + 1;
         return journal.published().values().stream()

@@ -36,38 +36,54 @@ class PullerAttributesTest {
         node.close();
     }
 
-    private void assertDeletedWith(Attributes attributes) {
-        node.manifest.delete(PATH);
+    private void assertLostWith(Attributes attributes) {
         node.run();
         assertThat(node.files.files().deleted(""))
                 .extracting(file -> file.entry().attributes())
                 .containsExactly(attributes);
     }
 
+    private void replace() {
+        node.fetcher.has(A, content("other"));
+        node.manifest.register(PATH, content("other"), A);
+    }
+
+    private void installWith(Attributes attributes) {
+        Lsn at = new Lsn(node.manifest.appliedIndex() + 1, 0);
+        FileEntry entry = new FileEntry(
+                PATH, first.sha256(), first.sizeBytes(), A, first.createdAt(), attributes, first.contentLsn(), at);
+        node.manifest.install(at.index(), List.of(entry));
+    }
+
     @Test
     void aChangeOfAttributesIsFollowedByTheDeleteAtOnce() {
         node.manifest.registerAgain(PATH, HOT);
-        assertDeletedWith(HOT);
+        node.manifest.delete(PATH);
+        assertLostWith(HOT);
     }
 
     @Test
-    void aSnapshotBringsOtherAttributes() {
-        Lsn at = new Lsn(node.manifest.appliedIndex() + 1, 0);
-        FileEntry hot = new FileEntry(
-                PATH, first.sha256(), first.sizeBytes(), A, first.createdAt(), HOT, first.contentLsn(), at);
-        node.manifest.install(at.index(), List.of(hot));
+    void aScanFindsTheAttributesOfASnapshot() {
+        installWith(HOT);
         node.run();
-        assertDeletedWith(HOT);
+        replace();
+        assertLostWith(HOT);
     }
 
     @Test
-    void theSameBytesArePutAgainBeforeTheirDeleteReachesTheDisk() {
+    void aDeleteOvertakesTheScanOfASnapshot() {
+        installWith(HOT);
+        node.manifest.delete(PATH);
+        assertLostWith(HOT);
+    }
+
+    @Test
+    void theSameBytesArePutAgainAndReplacedBeforeTheirDeleteReachesTheDisk() {
         node.manifest.registerAgain(PATH, HOT);
         node.run();
         node.manifest.delete(PATH);
         node.manifest.register(PATH, BYTES, A);
-        node.run();
-        assertThat(node.removed).isEmpty();
-        assertDeletedWith(Attributes.NONE);
+        replace();
+        assertLostWith(Attributes.NONE);
     }
 }
