@@ -49,7 +49,6 @@ import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -66,8 +65,6 @@ import org.jspecify.annotations.Nullable;
 final class Life {
     static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000f11e");
 
-    private static final Set<PullProbe.State> IN_FLIGHT =
-            EnumSet.of(PullProbe.State.FETCHING, PullProbe.State.PUBLISHING);
     private static final int SERVING = 8;
     /** With the default limits, serving and hold requests do not lack threads. */
     private static final int MANY_THREADS = 64;
@@ -813,7 +810,7 @@ final class Life {
         }
     }
 
-    /** Pauses, and looks whether nothing is in flight when the puller says so. Blocks. */
+    /** Drains, and checks that nothing is fetched. A paused node may begin to publish a kept file at any time. Blocks. */
     void drain(Duration timeout) {
         Puller made = puller;
         PullProbe probed = probe;
@@ -825,7 +822,7 @@ final class Life {
             boolean drained = made.drain(timeout);
             // A process that was killed has no workers, and its pulls keep the states that they had.
             boolean isAlive = !closing && !process.hasEnded();
-            if (drained && paused && isAlive && !Collections.disjoint(probed.states(), IN_FLIGHT)) {
+            if (drained && paused && isAlive && probed.states().contains(PullProbe.State.FETCHING)) {
                 world.checks().violated(node, "it was drained, and yet there are pulls in " + probed.states());
             }
         } catch (InterruptedException e) {
