@@ -344,6 +344,9 @@ final class Checks {
         Sha256 digest = world.book().digestOfKnown(bytes);
         Life life = node.life();
         boolean isGood = digest != null && name.startsWith(digest.hex()) && !node.misreads();
+        if (!isGood && !node.misreads()) {
+            seen(node).promised.remove(name); // a promise ends with its rotten bytes
+        }
         if (life == null || digest == null || !isGood || isPublished(node, name, digest)) {
             return;
         }

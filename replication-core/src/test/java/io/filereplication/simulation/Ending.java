@@ -160,7 +160,10 @@ final class Ending {
     private @Nullable String loseEveryCopy() {
         List<FileEntry> entries = new ArrayList<>(world.log().head().entries().values());
         entries.removeIf(entry -> entry.sizeBytes() == 0);
-        if (entries.isEmpty()) {
+        // A late call could register the rotten file again, after the put that is to heal it.
+        boolean isCalling =
+                world.nodes().stream().map(SimulatedNode::life).anyMatch(life -> life != null && life.hasCalls());
+        if (entries.isEmpty() || isCalling) {
             return null;
         }
         FileEntry entry = entries.get(world.faults().below(entries.size()));

@@ -789,6 +789,10 @@ final class Life {
         return meter;
     }
 
+    boolean hasCalls() {
+        return calls > 0;
+    }
+
     /** Whether no pull may begin. */
     boolean isPaused() {
         return paused;
