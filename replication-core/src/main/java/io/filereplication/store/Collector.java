@@ -27,6 +27,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
@@ -296,7 +297,7 @@ final class Collector {
         for (Kept file : unneeded) {
             Removed removed = removedFile(file);
             if (removed == null || !trash.takes(removed)) {
-                delete(file, round);
+                remove(file, removed, round, null);
             } else if (kept.isUnused(file, round)) {
                 lost.add(removed);
             }
@@ -338,10 +339,10 @@ final class Collector {
             }
         }
         try {
-            trash.add(
-                    files.keySet(),
-                    intact.build(),
-                    (file, place) -> remove(Objects.requireNonNull(files.get(file)), round, place));
+            trash.add(files.keySet(), intact.build(), (file, place) -> {
+                Kept bytes = Objects.requireNonNull(files.get(file));
+                return remove(bytes, journal.removed().get(bytes.name()), round, place);
+            });
             disk.sync(Names.KEPT);
         } catch (StorageException e) {
             log.failure(LOG, "cannot move deleted files to the trash", e);
@@ -357,7 +358,7 @@ final class Collector {
         needed -= trash.evict(needed);
         for (Removed removed : lost) {
             Kept file = kept.get(removed.name());
-            if (needed > 0 && file != null && delete(file, round)) {
+            if (needed > 0 && file != null && remove(file, removed, round, null)) {
                 needed -= TrashLimits.countedBytes(file.sizeBytes());
             }
         }
@@ -380,16 +381,17 @@ final class Collector {
         trash.untilExpiry().ifPresent(pause -> plan(pause, KeptFiles.NEVER));
     }
 
-    private boolean delete(Kept file, long round) {
-        return remove(file, round, null);
-    }
-
-    /** Deletes the file, or renames it to {@code place}. Returns false if the file may not go now or the disk failed. */
-    private boolean remove(Kept file, long round, @Nullable String place) {
+    /**
+     * Deletes the file, or renames it to {@code place}. Returns false if the file may not go now or the disk failed.
+     *
+     * @param removed the record on which the caller has decided
+     */
+    private boolean remove(Kept file, @Nullable Removed removed, long round, @Nullable String place) {
+        // Checked under the lock: meanwhile a switch may have released the file for the trash, or a put for its entry.
+        BooleanSupplier may = () -> Objects.equals(removed, journal.removed().get(file.name()))
+                && (file.path() == null || !isNeeded(file, name -> true));
         try {
-            Removed removed = journal.removed().get(file.name());
-            // Checked again under the lock: a put may have released the file meanwhile, and its entry may need it.
-            if (!kept.removeIfUnused(file, round, () -> file.path() == null || !isNeeded(file, name -> true), place)) {
+            if (!kept.removeIfUnused(file, round, may, place)) {
                 return false;
             }
             if (removed != null) {
@@ -443,8 +445,8 @@ final class Collector {
     /** Deletes the file now if allowed. Otherwise {@link #collect} deletes it later. */
     void tryDelete(String name) {
         Kept file = kept.get(name);
-        if (file != null && isAllowed() && !journal.removed().containsKey(name)) {
-            delete(file, host.manifest().round());
+        if (file != null && isAllowed()) {
+            remove(file, null, host.manifest().round(), null);
         }
     }
 

@@ -519,6 +519,7 @@ final class KeptFiles {
         return file;
     }
 
+    /** Takes no lock, because a race can only delay a deletion. */
     void release(Kept file) {
         uses.computeIfPresent(file.name, (name, count) -> count == 1 ? null : count - 1);
     }

@@ -18,6 +18,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Actions of an operator on a running puller. */
 class PullerOperatingTest {
@@ -142,18 +144,28 @@ class PullerOperatingTest {
         }
     }
 
-    @Test
-    void drainingIsBounded() {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void drainingWaitsForAFetchOrASwitchUntilItsTimeout(boolean isSwitching) {
         node.started();
         node.fetcher.has(A, CONTENT);
         boolean[] drained = {true};
-        node.fetcher.hook = () -> {
+        Runnable drain = () -> {
             try {
                 drained[0] = node.puller.drain(Duration.ofSeconds(10));
             } catch (InterruptedException e) {
                 throw new IllegalStateException(e);
             }
         };
+        if (isSwitching) {
+            node.files.hook = method -> {
+                if (method.equals("publish")) {
+                    drain.run();
+                }
+            };
+        } else {
+            node.fetcher.hook = drain;
+        }
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.run();
         assertThat(drained[0]).as("the running pull waits for this hook").isFalse();

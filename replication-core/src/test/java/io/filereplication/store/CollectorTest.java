@@ -5,6 +5,7 @@ import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.put;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.DeletedFile;
@@ -121,6 +122,19 @@ final class CollectorTest {
         put(store, "a", CONTENT).close();
         first.close();
         assertThat(isKept()).isFalse();
+    }
+
+    @Test
+    void aPutThatEndsDuringADeleteOfItsBytesLeavesThemToTheTrash() throws Exception {
+        FileEntry file = fixture.pull(store, "a", CONTENT, 1);
+        PendingFile equal = put(store, "a", CONTENT);
+        fixture.beforeRound = () -> {
+            fixture.manifest.delete(A, 2);
+            assertThatCode(() -> store.remove(List.of(A))).doesNotThrowAnyException();
+            fixture.manifest.round(3);
+        };
+        equal.close();
+        assertCanBeRestored(file);
     }
 
     private void assertCanBeRestored(FileEntry file) throws Exception {

@@ -32,7 +32,18 @@ public final class StoreFixture {
     static final NodeId SELF = NodeId.of("self");
     static final NodeId OTHER = NodeId.of("other");
 
-    public final MapManifest manifest = new MapManifest();
+    /** Runs once, before the store next reads the round. */
+    Runnable beforeRound = () -> {};
+
+    public final MapManifest manifest = new MapManifest() {
+        @Override
+        public long round() {
+            Runnable once = beforeRound;
+            beforeRound = () -> {};
+            once.run();
+            return super.round();
+        }
+    };
     final ManualScheduler scheduler = stillTime();
     Instant now = Instant.parse("2026-11-22T10:00:00Z");
     /** True if this node wants files of other nodes. */
