@@ -67,12 +67,8 @@ class NodeHealthIT {
         // After the pause in the test, Ratis closes only the server of n3.
         arguments.addAll(List.of("-D", "raft.server.close.threshold=" + (id.equals("n3") ? "5s" : "1h")));
         List<String> command = commands.command(arguments);
-        // Less logging leaves room for the node's last error message when the size of its files is limited.
-        command.addAll(
-                1,
-                List.of(
-                        "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
-                        "-Dorg.slf4j.simpleLogger.log.org.apache.ratis=off"));
+        // A limit on the size of the node's files does not apply to a pipe, so its last message is never cut off.
+        command.addAll(0, List.of("bash", "-c", "exec \"$@\" > >(cat) 2>&1", "bash"));
         NODES.put(id, commands.launch(id, command));
     }
 
@@ -119,11 +115,7 @@ class NodeHealthIT {
     void aNodeWhoseRaftLogCannotBeWrittenEndsAndCatchesUpAfterARestart() throws Exception {
         assumeTrue(Files.isExecutable(PRLIMIT), "needs prlimit");
         Process n2 = NODES.get("n2");
-        run(
-                PRLIMIT.toString(),
-                "--pid",
-                Long.toString(n2.pid()),
-                "--fsize=4096"); // the last messages of a leader need half of it
+        run(PRLIMIT.toString(), "--pid", Long.toString(n2.pid()), "--fsize=4096");
 
         for (String path : List.of("a/file", "a/second", "a/third")) {
             List<String> put = new ArrayList<>(
@@ -143,7 +135,9 @@ class NodeHealthIT {
     private static void assertEndsWith(Process process, String id, String sentence) throws Exception {
         assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         assertThat(process.exitValue()).isEqualTo(1);
-        assertThat(Files.readString(commands.directory(id).resolve("log"))).contains(sentence);
+        Path log = commands.directory(id).resolve("log");
+        commands.await(
+                "the log has \"" + sentence + '"', () -> Files.readString(log).contains(sentence));
     }
 
     /** Ratis notices only pauses that begin while its monitor sleeps, which is nearly always. */
