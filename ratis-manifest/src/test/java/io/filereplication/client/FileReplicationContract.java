@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatNullPointerException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
-import static org.assertj.core.api.Assertions.tuple;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
@@ -488,8 +487,10 @@ abstract class FileReplicationContract {
         FileEntry good = files().put(FilePath.of("versions/a"), source("good"), HOT);
         FileEntry mistake = put("versions/a", "mistake");
         await().untilAsserted(() -> assertThat(files().versions("versions/"))
-                .extracting(file -> file.entry().version(), file -> file.entry().attributes())
-                .containsExactly(tuple(good.version(), HOT)));
+                .extracting(DeletedFile::entry)
+                .usingRecursiveFieldByFieldElementComparatorIgnoringFields(
+                        "at") // lsn(), which the trash does not store
+                .containsExactly(good));
         assertThat(files().deleted("versions/")).isEmpty();
 
         try (FileChange change = files().change()) {

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The trash has the last attributes of a file, however they have reached this node. */
+/** The trash has the last attributes of a file, from the log or from a snapshot. */
 class PullerAttributesTest {
     private static final byte[] BYTES = content("bytes");
     private static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));

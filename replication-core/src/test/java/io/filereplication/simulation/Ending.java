@@ -158,12 +158,17 @@ final class Ending {
      * good copy turns up after all; and the next put of it has to heal everything.
      */
     private @Nullable String loseEveryCopy() {
+        // A late call could register the rotten file again, after the put that is to heal it.
+        for (long second = 0; second < timeoutSeconds && isCalling(); second++) {
+            kernel.pause(SECOND);
+            String unrest = comeToRest();
+            if (unrest != null) {
+                return unrest;
+            }
+        }
         List<FileEntry> entries = new ArrayList<>(world.log().head().entries().values());
         entries.removeIf(entry -> entry.sizeBytes() == 0);
-        // A late call could register the rotten file again, after the put that is to heal it.
-        boolean isCalling =
-                world.nodes().stream().map(SimulatedNode::life).anyMatch(life -> life != null && life.hasCalls());
-        if (entries.isEmpty() || isCalling) {
+        if (entries.isEmpty()) {
             return null;
         }
         FileEntry entry = entries.get(world.faults().below(entries.size()));
@@ -187,6 +192,10 @@ final class Ending {
             kernel.spawn(any.process(), "put", () -> life.put(entry.path(), content));
         }
         return comeToRest();
+    }
+
+    private boolean isCalling() {
+        return world.nodes().stream().map(SimulatedNode::life).anyMatch(life -> life != null && life.hasCalls());
     }
 
     private boolean isSettled(FileEntry entry) {

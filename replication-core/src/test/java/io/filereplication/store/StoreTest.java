@@ -49,6 +49,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Promises of the store to the puller, to peers and to puts. The disk loses everything without an fsync. */
 final class StoreTest {
@@ -91,8 +93,9 @@ final class StoreTest {
         return disk.list(Names.KEPT);
     }
 
-    @Test
-    void aReplacedVersionHasItsLastAttributesAlthoughTheWorkersAreLate() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aLostVersionHasItsLastAttributesAlthoughTheWorkersAreLate(boolean isDeleted) throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
         Attributes hot = Attributes.of(Map.of("tier", "hot"));
         List<Runnable> late = new ArrayList<>();
@@ -107,7 +110,12 @@ final class StoreTest {
                 first.lsn(),
                 new Lsn(2, 0)));
         fixture.scheduler.executeWith(Runnable::run);
-        pull("d/a", TWO, 3);
+        if (isDeleted) {
+            fixture.manifest.delete(A, 3);
+            remove(A);
+        } else {
+            pull("d/a", TWO, 3);
+        }
         fixture.manifest.round(fixture.manifest.round() + 1);
         store.collect();
         assertThat(kept()).isEmpty();
