@@ -1,0 +1,58 @@
+package io.filereplication.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Runs {@code bin/fr} with tools that behave like those of BSD, and with a Java that prints its locale and its arguments. */
+class LauncherTest {
+    @TempDir
+    Path directory;
+
+    private Path file(String name, String text) throws Exception {
+        Path file = directory.resolve(name);
+        Files.createDirectories(file.getParent());
+        Files.writeString(file, text);
+        return Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"sh, linux-gnu, C.UTF-8", "bash, darwin23, none"})
+    void findsItsInstallationAndJavaThroughLinks(String shell, String system, String locale) throws Exception {
+        file("tools/readlink", "#!/bin/sh\n[ \"$1\" != -f ] && PATH=${PATH#*:} exec readlink \"$@\"\n");
+        file("tools/wc", "#!/bin/sh\necho '       3'\n");
+        file("jdk/bin/java", "#!/bin/sh\nprintf '%s\\n' \"${LC_ALL-none}\" \"$@\"\n");
+        file("jdk/release", "JAVA_RUNTIME_VERSION=\"21.0.1+12\"\n");
+        Path launcher = file("my fr/bin/fr", Files.readString(Path.of("src/distribution/bin/fr")));
+        Path jar = file("my fr/lib/file-replication.jar", "jar").toRealPath();
+        Files.createSymbolicLink(directory.resolve("tools/java"), Path.of("../jdk/bin/java"));
+        Files.createSymbolicLink(directory.resolve("tools/fr"), launcher);
+        Files.createSymbolicLink(directory.resolve("fr"), Path.of("tools/fr"));
+        Path output = directory.resolve("output");
+        ProcessBuilder builder = new ProcessBuilder(shell, "fr", "ls", "a b")
+                .directory(directory.toFile())
+                .redirectErrorStream(true)
+                .redirectOutput(output.toFile());
+        builder.environment().keySet().retainAll(List.of("PATH"));
+        builder.environment().merge("PATH", directory.resolve("tools").toString(), (old, own) -> own + ":" + old);
+        builder.environment().put("OSTYPE", system);
+
+        Process process = builder.start();
+        try {
+            assertThat(process.waitFor(60, TimeUnit.SECONDS)).isTrue();
+        } finally {
+            process.destroyForcibly();
+        }
+
+        assertThat(Files.readAllLines(output))
+                .startsWith(locale, "-XX:SharedArchiveFile=" + jar.resolveSibling("classes-21.0.1+12-3.jsa"))
+                .endsWith("-jar", jar.toString(), "ls", "a b");
+    }
+}
