@@ -83,7 +83,7 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Otherwise each new pod gets all its files writable for the group, and the node refuses such a directory for its control socket.
+        # Otherwise each new pod gets all its files writable for the group, also those that the node keeps private.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault

@@ -100,7 +100,7 @@ class KubernetesManifestsTest {
                 .containsExactlyInAnyOrder("/files", "/raft", "/secret", "/tmp");
     }
 
-    /** By default, each mount lets the group write to the directory of the control socket, and the node then does not start. */
+    /** By default, each mount lets the group write to all files, also to those that the node keeps private. */
     @Test
     void aReplacedPodFindsTheModesOfItsFilesUnchanged() {
         assertThat(set.getTemplate().getSpec().getSecurityContext().getFsGroupChangePolicy())

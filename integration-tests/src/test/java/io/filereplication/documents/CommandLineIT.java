@@ -28,7 +28,7 @@ class CommandLineIT {
         Documents.Block stopping = blocks.remove(blocks.size() - 1);
         Documents.Block readme = Documents.blocks(Documents.root().resolve("README.md"), "console")
                 .get(0);
-        try (ShellScript script = new ShellScript(home, "/tmp/cluster")) {
+        try (ShellScript script = new ShellScript(home, "~/fr-cluster")) {
             blocks.forEach(script::add);
             script.add(readme.toString(), writingTranscript(readme)).add(stopping);
 

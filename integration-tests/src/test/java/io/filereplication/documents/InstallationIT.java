@@ -6,6 +6,7 @@ import io.filereplication.cluster.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -60,6 +61,8 @@ class InstallationIT {
             Path fr = home.resolve(HOME).resolve("fr");
             Map<String, String> environment = Map.of("JAVA_HOME", java.toString(), "PATH", "/usr/bin:/bin");
             Path node = Files.createDirectory(commands.directory("n1"));
+            // A node warns if a shared group can write to its directory.
+            Files.setPosixFilePermissions(node, PosixFilePermissions.fromString("rwxr-xr-x"));
             List<String> arguments = new ArrayList<>(List.of("env", "-i", "JAVA_HOME=" + java, "PATH=/usr/bin:/bin"));
             // Scripts rely on the names of these variables.
             arguments.add("FILEREPLICATION_DIR=" + node);

@@ -15,6 +15,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Offer;
+import io.filereplication.node.control.Sockets;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
 import io.filereplication.node.control.proto.ControlProtocol.ProgressProto;
@@ -31,8 +32,6 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.StandardProtocolFamily;
-import java.net.UnixDomainSocketAddress;
 import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
@@ -561,8 +560,7 @@ class CommandLineTest {
 
     @Test
     void whoDoesNotSpeakTheProtocolIsHungUpOnAndOthersAreServed() throws Exception {
-        try (SocketChannel stranger = SocketChannel.open(StandardProtocolFamily.UNIX)) {
-            stranger.connect(UnixDomainSocketAddress.of(home.resolve("control.socket")));
+        try (SocketChannel stranger = Sockets.connect(home.resolve("control.socket"))) {
             stranger.write(StandardCharsets.US_ASCII.encode("GET / HTTP/1.1\r\n\r\n"));
             await("hung up").atMost(TIMEOUT).until(() -> {
                 try {
@@ -586,8 +584,7 @@ class CommandLineTest {
                     .until(
                             () -> {
                                 for (int i = 0; i < 32; i++) {
-                                    silent.add(SocketChannel.open(
-                                            UnixDomainSocketAddress.of(home.resolve("control.socket"))));
+                                    silent.add(Sockets.connect(home.resolve("control.socket")));
                                 }
                                 return ask("status", "--local");
                             },

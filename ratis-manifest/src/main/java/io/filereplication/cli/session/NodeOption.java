@@ -29,7 +29,16 @@ public final class NodeOption {
     private @Nullable String socket;
 
     public ControlClient connect() throws CommandFailure {
-        return ControlClient.connect(path());
+        if (socket != null) {
+            return ControlClient.connect(SettingText.path(Path.of(""), "--socket", socket));
+        }
+        Path settings = directory.path.resolve(NodeProperties.FILE_NAME);
+        String configured = NodeKeys.value(NodeProperties.readIfThere(settings), NodeKeys.SOCKET);
+        if (configured.isBlank()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");
+        }
+        return ControlClient.connect(SettingText.path(directory.path, NodeKeys.SOCKET, configured), settings);
     }
 
     /** Connects for a request that makes the node write to {@code target}. Fails if that path leads the node to another place. */
@@ -48,18 +57,5 @@ public final class NodeOption {
                             + " Nothing was done: name a directory that both see at the same path, or run the command where the node runs");
         }
         return connect();
-    }
-
-    private Path path() throws CommandFailure {
-        if (socket != null) {
-            return SettingText.path(Path.of(""), "--socket", socket);
-        }
-        String configured = NodeKeys.value(
-                NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME)), NodeKeys.SOCKET);
-        if (configured.isBlank()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");
-        }
-        return SettingText.path(directory.path, NodeKeys.SOCKET, configured);
     }
 }

@@ -103,7 +103,8 @@ public final class ControlServer implements AutoCloseable {
         ServerSocketChannel listening = ControlSocket.listen(path);
         boolean accepting = false;
         try {
-            ControlServer server = new ControlServer(path, listening, Files.getOwner(path), name, scheduler, commands);
+            ControlServer server =
+                    new ControlServer(path, listening, ControlSocket.owner(path), name, scheduler, commands);
             scheduler.execute(server::acceptAll);
             accepting = true;
             return server;

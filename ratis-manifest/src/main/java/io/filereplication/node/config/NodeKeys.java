@@ -66,7 +66,10 @@ public final class NodeKeys {
             "secret",
             "The cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
     public static final String SOCKET = option(
-            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket. Its path has at most 106 bytes.");
+            "node.socket",
+            "FILE",
+            ControlSocket.DEFAULT_NAME,
+            "The control socket. Its file name should have at most 80 bytes.");
     public static final String HTTP = option(
             "node.http",
             "HOST:PORT",

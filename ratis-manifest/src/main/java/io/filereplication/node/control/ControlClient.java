@@ -45,7 +45,12 @@ public final class ControlClient implements AutoCloseable {
     }
 
     public static ControlClient connect(Path socket) throws CommandFailure {
-        return new ControlClient(ControlSocket.connect(socket));
+        return connect(socket, null);
+    }
+
+    /** {@code settings} is the file that has named the socket, if any. */
+    public static ControlClient connect(Path socket, @Nullable Path settings) throws CommandFailure {
+        return new ControlClient(ControlSocket.connect(socket, settings));
     }
 
     /** Receives each reply except the last one. May cancel the command. */

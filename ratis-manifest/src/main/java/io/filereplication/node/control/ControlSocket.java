@@ -8,30 +8,27 @@ import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
-import java.util.EnumSet;
 import java.util.Set;
 import jdk.net.ExtendedSocketOptions;
+import org.jspecify.annotations.Nullable;
 
 /** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. */
 public final class ControlSocket {
-    /** Maximum length of the socket's path in bytes. The JDK's limit is one less than that of Linux. */
-    public static final int MAX_PATH_BYTES = 106;
     /** The default name of the socket in a node's directory. */
     public static final String DEFAULT_NAME = "control.socket";
 
     private static final Set<PosixFilePermission> OWNER_ONLY = PosixFilePermissions.fromString("rw-------");
-    private static final Set<PosixFilePermission> REPLACEABLE_BY_OTHERS =
-            EnumSet.of(PosixFilePermission.GROUP_WRITE, PosixFilePermission.OTHERS_WRITE);
+    private static final String ROOT = "root";
 
     /** Java's name for a user without a name. */
     private static final String UNKNOWN_USER = "?";
@@ -41,7 +38,7 @@ public final class ControlSocket {
     /**
      * Listens at {@code path}. Only this user can connect.
      *
-     * @throws CommandFailure if the path is too long, other users can write to its directory, or a node already listens there
+     * @throws CommandFailure if all users can write to its directory, or a node already listens there
      */
     public static ServerSocketChannel listen(Path path) throws CommandFailure {
         return listen(path, true);
@@ -57,16 +54,15 @@ public final class ControlSocket {
 
     private static ServerSocketChannel listen(Path path, boolean mayReplace) throws CommandFailure {
         Path absolute = path.toAbsolutePath().normalize();
-        requireShort(absolute);
         ServerSocketChannel server = null;
         boolean listening = false;
-        try {
-            requireOwnDirectory(absolute);
+        try (ShortPath shortPath = ShortPath.to(absolute)) {
+            requireUsableDirectory(absolute);
             if (mayReplace && Files.exists(absolute, LinkOption.NOFOLLOW_LINKS)) {
-                removeStale(absolute);
+                removeStale(absolute, shortPath.address());
             }
             server = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
-            server.bind(UnixDomainSocketAddress.of(absolute));
+            server.bind(shortPath.address());
             Files.setPosixFilePermissions(absolute, OWNER_ONLY);
             listening = true;
             return server;
@@ -83,29 +79,17 @@ public final class ControlSocket {
         }
     }
 
-    private static void requireShort(Path absolute) throws CommandFailure {
-        int bytes = absolute.toString().getBytes(StandardCharsets.UTF_8).length;
-        if (bytes > MAX_PATH_BYTES) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "The path of the control socket " + absolute + " has " + bytes + " bytes, and the platform allows "
-                            + MAX_PATH_BYTES + ": choose a shorter one with --socket");
-        }
-    }
-
-    private static void requireOwnDirectory(Path absolute) throws IOException, CommandFailure {
+    private static void requireUsableDirectory(Path absolute) throws IOException, CommandFailure {
         Path directory = absolute.getParent();
         if (directory == null) {
             throw new CommandFailure(
                     ExitCode.USAGE, absolute + " is not a file in a directory: choose another --socket");
         }
-        Set<PosixFilePermission> tooMany = EnumSet.copyOf(REPLACEABLE_BY_OTHERS);
-        tooMany.retainAll(Files.getPosixFilePermissions(directory));
-        if (!tooMany.isEmpty()) {
+        if (Files.getPosixFilePermissions(directory).contains(PosixFilePermission.OTHERS_WRITE)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Other users can write to " + directory + ", so they could replace the control socket: run "
-                            + "'chmod go-w " + directory + "', or choose another place with --socket");
+                    "All users can write to " + directory + ", so they could replace the control socket: run "
+                            + "'chmod o-w " + directory + "', or choose another place with --socket");
         }
         if (!Files.isWritable(directory)) {
             throw new CommandFailure(
@@ -116,9 +100,9 @@ public final class ControlSocket {
     }
 
     /** Removes the socket of a node that was killed. */
-    private static void removeStale(Path absolute) throws IOException, CommandFailure {
+    private static void removeStale(Path absolute, UnixDomainSocketAddress address) throws IOException, CommandFailure {
         try (SocketChannel probe = SocketChannel.open(StandardProtocolFamily.UNIX)) {
-            probe.connect(UnixDomainSocketAddress.of(absolute));
+            probe.connect(address);
         } catch (IOException nobodyListens) {
             deleteSocket(absolute);
             return;
@@ -143,25 +127,54 @@ public final class ControlSocket {
     }
 
     /**
+     * Returns the user of this process, who has just made the socket at {@code path}. Java cannot tell the id of this user, but the new
+     * file has it, unless a member of the directory's group has replaced the file.
+     */
+    public static UserPrincipal owner(Path path) throws IOException, CommandFailure {
+        UserPrincipal owner = Files.getOwner(path, LinkOption.NOFOLLOW_LINKS);
+        if (mayBeIntruder(owner, directoryOf(path))) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "The directory of the control socket " + path + " is writable for its group and does not belong to "
+                            + owner.getName() + ": change its owner, or choose another place with --socket");
+        }
+        return owner;
+    }
+
+    /** Only root and the owner may listen in a directory that a group can write to, so that no member of the group passes for the node. */
+    private static boolean mayBeIntruder(UserPrincipal user, PosixFileAttributes directory) {
+        return directory.permissions().contains(PosixFilePermission.GROUP_WRITE)
+                && !user.equals(directory.owner())
+                && !user.getName().equals(ROOT);
+    }
+
+    private static PosixFileAttributes directoryOf(Path file) throws IOException {
+        return Files.readAttributes(file.toAbsolutePath().normalize().resolveSibling("."), PosixFileAttributes.class);
+    }
+
+    /**
      * Returns true if the other end of the connection is this user or root. The check complements the socket's file
      * mode, and has no race, because the kernel provides the credentials.
      */
     public static boolean isOwn(SocketChannel connection, UserPrincipal owner) throws IOException {
         String peer =
                 connection.getOption(ExtendedSocketOptions.SO_PEERCRED).user().getName();
-        return peer.equals(owner.getName()) || peer.equals("root");
+        return peer.equals(owner.getName()) || peer.equals(ROOT);
     }
 
-    /** Connects to the node that listens at {@code path}. */
-    public static MessageChannel connect(Path path) throws CommandFailure {
+    /** Connects to the node that listens at {@code path}. {@code settings} is the file that has named the path, if any. */
+    static MessageChannel connect(Path path, @Nullable Path settings) throws CommandFailure {
         Path absolute = path.toAbsolutePath().normalize();
-        requireShort(absolute);
         SocketChannel channel = null;
         MessageChannel connected = null;
         try {
             channel = SocketChannel.open(StandardProtocolFamily.UNIX);
-            channel.connect(UnixDomainSocketAddress.of(absolute));
-            requireKnown(absolute, channel);
+            try (ShortPath shortPath = ShortPath.to(absolute)) {
+                channel.connect(shortPath.address());
+            }
+            UserPrincipal listens =
+                    channel.getOption(ExtendedSocketOptions.SO_PEERCRED).user();
+            requireKnown(absolute, settings, listens, System.getProperty("user.name", UNKNOWN_USER));
             MessageChannel messages = new MessageChannel(channel);
             messages.greet();
             connected = messages;
@@ -181,18 +194,22 @@ public final class ControlSocket {
 
     /**
      * Rejects a socket of another user, who would receive the files and could send forged replies. Root may connect to
-     * every user's node.
+     * every user's node, and a user without a name cannot compare names, so these two rely on the owners of the directories.
      */
-    private static void requireKnown(Path absolute, SocketChannel channel) throws IOException, CommandFailure {
-        String self = System.getProperty("user.name", UNKNOWN_USER);
-        String listens =
-                channel.getOption(ExtendedSocketOptions.SO_PEERCRED).user().getName();
-        boolean trusted = listens.equals(self) || listens.equals("root");
-        if (!trusted && !self.equals("root") && !self.equals(UNKNOWN_USER)) {
+    static void requireKnown(Path absolute, @Nullable Path settings, UserPrincipal listens, String self)
+            throws IOException, CommandFailure {
+        boolean trusted = listens.getName().equals(self) || listens.getName().equals(ROOT);
+        if (!trusted && (self.equals(ROOT) || self.equals(UNKNOWN_USER))) {
+            PosixFileAttributes home = settings == null ? null : directoryOf(settings);
+            // A directory of root does not tell the node's user. Such a node has its socket elsewhere.
+            trusted = !mayBeIntruder(listens, directoryOf(absolute))
+                    && (home == null || home.owner().getName().equals(ROOT) || !mayBeIntruder(listens, home));
+        }
+        if (!trusted) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "The process at " + absolute + " belongs to the user " + listens + ", not to " + self
-                            + ": run the command as the node's user, or name another node with --dir or --socket");
+                    "The process at " + absolute + " belongs to the user " + listens.getName()
+                            + ", who may not be the node's user: run the command as the node's user, or name the node's socket with --socket");
         }
     }
 

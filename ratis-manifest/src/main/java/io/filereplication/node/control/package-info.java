@@ -6,8 +6,8 @@
  * <p>HTTP would need a token, one more secret to keep. A Raft client in each command could neither put bytes on a node's disk nor see the
  * node's files.
  *
- * <p><b>Invariant:</b> only the owner can use the socket. The socket's mode, its directory, and the kernel's information about
- * the other end ensure this. So the commands add no way in over the network.
+ * <p><b>Invariant:</b> only the owner can use the socket. The socket's mode and the kernel's information about the other end
+ * ensure this, also if a group can write to the socket's directory. So the commands add no way in over the network.
  */
 @NullMarked
 package io.filereplication.node.control;

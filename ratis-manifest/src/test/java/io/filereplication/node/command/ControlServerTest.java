@@ -3,10 +3,9 @@ package io.filereplication.node.command;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.Sockets;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.time.ThreadScheduler;
-import java.io.IOException;
-import java.net.UnixDomainSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
@@ -34,13 +33,13 @@ class ControlServerTest {
         scheduler.refuseAfter(1); // the second task is the first connection
         try (ControlServer server = ControlServer.listen(
                         path, "test", scheduler, connection -> connection.write(ByteBuffer.wrap(new byte[7])));
-                SocketChannel rejected = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+                SocketChannel rejected = Sockets.connect(path)) {
             assertThat(rejected.read(ByteBuffer.allocate(10)))
                     .as("%s closes the connection", server)
                     .isEqualTo(-1);
 
             for (int i = 0; i <= ControlServer.CONNECTIONS; i++) {
-                try (SocketChannel served = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+                try (SocketChannel served = Sockets.connect(path)) {
                     assertThat(served.read(ByteBuffer.allocate(10))).isEqualTo(7);
                     assertThat(served.read(ByteBuffer.allocate(10))).isEqualTo(-1);
                 }
@@ -48,8 +47,8 @@ class ControlServerTest {
         }
     }
 
-    private static int greeting(Path path) throws IOException {
-        try (SocketChannel command = SocketChannel.open(UnixDomainSocketAddress.of(path))) {
+    private static int greeting(Path path) throws Exception {
+        try (SocketChannel command = Sockets.connect(path)) {
             return command.read(ByteBuffer.allocate(10));
         }
     }
@@ -64,7 +63,7 @@ class ControlServerTest {
 
     @Test
     void aDeletedSocketIsMadeAgain() throws Exception {
-        Path path = directory.resolve("s");
+        Path path = Files.createDirectory(directory.resolve("long".repeat(50))).resolve("s");
         try (ControlServer server = listen(path)) {
             for (int i = 0; i < 2; i++) {
                 assertThat(greeting(path)).as("%s", server).isEqualTo(7);

@@ -2,9 +2,8 @@ package io.filereplication.node.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import java.net.StandardProtocolFamily;
-import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.file.Files;
@@ -13,6 +12,8 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The path and the permissions of a control socket. */
 class ControlSocketTest {
@@ -23,7 +24,7 @@ class ControlSocketTest {
     void onlyItsOwnerMayUseIt() throws Exception {
         Path path = directory.resolve("s");
         try (ServerSocketChannel server = ControlSocket.listen(path);
-                SocketChannel client = SocketChannel.open(UnixDomainSocketAddress.of(path));
+                SocketChannel client = Sockets.connect(path);
                 SocketChannel accepted = server.accept()) {
             UserPrincipal owner = Files.getOwner(path);
             UserPrincipal somebodyElse = () -> "somebody else";
@@ -38,15 +39,74 @@ class ControlSocketTest {
         }
     }
 
+    private Path directory(String name, String permissions) throws Exception {
+        return Files.setPosixFilePermissions(
+                Files.createDirectory(directory.resolve(name)), PosixFilePermissions.fromString(permissions));
+    }
+
     @Test
-    void aDirectoryThatOthersMayWriteToIsRejectedWithTheWayOut() throws Exception {
-        Path open = Files.createDirectory(directory.resolve("open"));
-        Files.setPosixFilePermissions(open, PosixFilePermissions.fromString("rwxrwxr-x"));
+    void aDirectoryThatAllMayWriteToIsRejectedWithTheWayOut() throws Exception {
+        Path open = directory("open", "rwxrwxrwx");
 
         assertThatThrownBy(() -> ControlSocket.listen(open.resolve("s")))
                 .isInstanceOf(CommandFailure.class)
-                .hasMessageContaining("chmod go-w " + open);
+                .hasMessageContaining("chmod o-w " + open);
         assertThat(open).isEmptyDirectory();
+    }
+
+    @Test
+    void aDirectoryOfTheUmask002IsAcceptedAndKeepsItsMode() throws Exception {
+        Path shared = directory("shared", "rwxrwxr-x");
+        Path path = shared.resolve("s");
+
+        ControlSocket.listen(path).close();
+
+        assertThat(ControlSocket.owner(path)).isEqualTo(Files.getOwner(shared));
+        assertThat(Files.getPosixFilePermissions(path)).isEqualTo(PosixFilePermissions.fromString("rw-------"));
+        assertThat(Files.getPosixFilePermissions(shared)).isEqualTo(PosixFilePermissions.fromString("rwxrwxr-x"));
+    }
+
+    @Test
+    void aNodeDoesNotTakeTheOwnerOfAReplacedSocketForItsUser() throws Exception {
+        assumeTrue(isRoot(), "only root can give a file away");
+        Path replaced = Files.createFile(directory("shared", "rwxrwxr-x").resolve("s"));
+        Files.setAttribute(replaced, "unix:uid", 54321);
+
+        assertThatThrownBy(() -> ControlSocket.owner(replaced)).hasMessageContaining("does not belong to 54321");
+    }
+
+    private boolean isRoot() throws Exception {
+        return Files.getOwner(directory).getName().equals("root");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"root", "?"})
+    void aMemberOfTheDirectorysGroupCannotPoseAsTheNode(String self) throws Exception {
+        Path shared = directory("shared", "rwxrwxr-x");
+        Path elsewhere = directory("elsewhere", "rwx------").resolve("s");
+        Path settings = shared.resolve("node.properties");
+        UserPrincipal member = () -> "member";
+        if (isRoot()) {
+            ControlSocket.requireKnown(elsewhere, settings, member, self);
+            Files.setAttribute(shared, "unix:uid", 54321);
+        }
+
+        ControlSocket.requireKnown(shared.resolve("s"), settings, Files.getOwner(shared), self);
+        ControlSocket.requireKnown(elsewhere, null, member, self);
+        assertThatThrownBy(() -> ControlSocket.requireKnown(shared.resolve("s"), null, member, self))
+                .hasMessageContaining("belongs to the user member");
+        assertThatThrownBy(() -> ControlSocket.requireKnown(elsewhere, settings, member, self))
+                .hasMessageContaining("belongs to the user member");
+    }
+
+    @Test
+    void anOrdinaryUserTalksOnlyToItselfAndToRoot() throws Exception {
+        Path path = directory.resolve("s");
+
+        ControlSocket.requireKnown(path, null, () -> "ann", "ann");
+        ControlSocket.requireKnown(path, null, () -> "root", "ann");
+        assertThatThrownBy(() -> ControlSocket.requireKnown(path, null, () -> "bob", "ann"))
+                .hasMessageContaining("belongs to the user bob");
     }
 
     @Test
@@ -61,31 +121,18 @@ class ControlSocketTest {
     }
 
     @Test
-    void aPathThatIsTooLongForThePlatformIsRejectedWithTheWayOut() {
-        Path tooLong = directory.resolve("x".repeat(ControlSocket.MAX_PATH_BYTES));
+    void aFileNameThatIsTooLongIsRejectedWithTheWayOut() {
+        Path tooLong = directory.resolve("x".repeat(107));
 
-        assertThatThrownBy(() -> ControlSocket.listen(tooLong))
-                .hasMessageContaining("106")
-                .hasMessageContaining("--socket");
-        assertThatThrownBy(() -> ControlSocket.connect(tooLong)).hasMessageContaining("106");
+        assertThatThrownBy(() -> ControlSocket.listen(tooLong)).hasMessageContaining("shorter --socket");
+        assertThatThrownBy(() -> ControlClient.connect(tooLong)).hasMessageContaining("shorter --socket");
     }
 
-    @Test
-    void thePathMayBeAsLongAsThePlatformAllows() throws Exception {
-        int room = ControlSocket.MAX_PATH_BYTES - directory.toString().length() - 1;
-        Path longest = directory.resolve("x".repeat(room));
-
-        ControlSocket.listen(longest).close();
-
-        assertThat(longest).exists();
-    }
-
-    @Test
-    void theSocketOfAKilledNodeIsReplacedAndThatOfARunningOneIsNot() throws Exception {
-        Path path = directory.resolve("s");
-        try (ServerSocketChannel killed = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
-            killed.bind(UnixDomainSocketAddress.of(path));
-        }
+    @ParameterizedTest
+    @ValueSource(ints = {1, 200})
+    void theSocketOfAKilledNodeIsReplacedAndThatOfARunningOneIsNot(int nameBytes) throws Exception {
+        Path path = directory("d".repeat(nameBytes), "rwx------").resolve("s".repeat(80));
+        ControlSocket.listen(path).close();
         assertThat(path).exists();
 
         try (ServerSocketChannel server = ControlSocket.listen(path)) {
@@ -97,7 +144,7 @@ class ControlSocketTest {
 
     @Test
     void whereNobodyListensACommandSaysSo() {
-        assertThatThrownBy(() -> ControlSocket.connect(directory.resolve("none")))
+        assertThatThrownBy(() -> ControlClient.connect(directory.resolve("none")))
                 .isInstanceOfSatisfying(
                         CommandFailure.class,
                         failure -> assertThat(failure.code()).isEqualTo(ExitCode.NO_NODE));
