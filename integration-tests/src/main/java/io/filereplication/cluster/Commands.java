@@ -3,16 +3,21 @@ package io.filereplication.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
@@ -39,8 +44,9 @@ public final class Commands implements AutoCloseable {
     private static final Duration COMMAND_LIMIT = Duration.ofMinutes(3);
 
     private final Path home;
-    private final Path servers;
-    private final Path warmJava;
+    /** The server for each jar. Guarded by itself. */
+    private final Map<Path, CommandServer> servers = new HashMap<>();
+
     private volatile Path jar;
     /** Java's options for processes that run the jar of this build. */
     private final List<String> javaOptions;
@@ -58,13 +64,18 @@ public final class Commands implements AutoCloseable {
 
     /** Starts the JVMs with these options, instead of those for the {@link ClassArchive}. */
     public Commands(Path home, List<String> javaOptions) throws IOException, InterruptedException {
+        this(home, javaOptions, Map.of());
+    }
+
+    /** Also gives all processes these environment variables. */
+    public Commands(Path home, List<String> javaOptions, Map<String, String> variables)
+            throws IOException, InterruptedException {
         this.home = home;
         cluster = new TestCluster(home, 0);
         this.javaOptions = javaOptions;
         built = builtJar();
         jar = built;
-        servers = Files.createDirectory(home.resolve("command-servers"));
-        warmJava = CommandServer.install(servers);
+        environment.putAll(variables);
         environment.put("LC_ALL", "C.UTF-8");
         environment.put("JDK_JAVA_OPTIONS", Jvm.OPTIONS);
         run("secret", "generate", home.resolve("secret").toString()).succeeds();
@@ -189,6 +200,13 @@ public final class Commands implements AutoCloseable {
 
     /** The full command that runs the jar with these arguments, as a process of its own. */
     public List<String> command(List<String> arguments) {
+        List<String> command = java();
+        command.addAll(List.of("-jar", jar.toString()));
+        command.addAll(arguments);
+        return command;
+    }
+
+    private List<String> java() {
         List<String> command = new ArrayList<>();
         command.add(Jvm.java().toString());
         if (jar.equals(built)) {
@@ -196,8 +214,6 @@ public final class Commands implements AutoCloseable {
         }
         // As in bin/fr. Java 24 and newer write a warning to the standard error otherwise.
         command.add("-Dsun.misc.unsafe.memory.access=allow");
-        command.addAll(List.of("-jar", jar.toString()));
-        command.addAll(arguments);
         return command;
     }
 
@@ -211,6 +227,16 @@ public final class Commands implements AutoCloseable {
         cluster.member(id).kill();
     }
 
+    /** Lets node {@code id} end by itself without failing the test, until {@link #awaitExit}. */
+    public void expectDeath(String id) {
+        cluster.member(id).expectDeath();
+    }
+
+    /** Waits until node {@code id} ends by itself, and returns its exit code. */
+    public int awaitExit(String id) throws InterruptedException {
+        return cluster.member(id).awaitExit();
+    }
+
     /** Runs a command of node {@code id}: {@code on("n1", "put", "a", "b")}. */
     public Result on(String id, String... arguments) throws IOException, InterruptedException {
         List<String> all = new ArrayList<>(List.of(arguments));
@@ -222,36 +248,75 @@ public final class Commands implements AutoCloseable {
     public Process begin(String id, String... arguments) throws IOException {
         List<String> all = new ArrayList<>(List.of(arguments));
         all.addAll(List.of("--dir", directory(id).toString()));
-        Path log = home.resolve("command-" + commands.incrementAndGet() + ".out");
         ProcessBuilder builder = new ProcessBuilder(command(all)).redirectErrorStream(true);
         builder.environment().putAll(environment);
-        Process process = builder.redirectOutput(log.toFile()).start();
+        Process process = builder.redirectOutput(nextOutput().toFile()).start();
         begun.add(process);
         return process;
     }
 
+    /** Runs a command without input. Several threads may call this at once. */
     public Result run(String... arguments) throws IOException, InterruptedException {
-        List<String> command = command(List.of(arguments));
-        command.set(0, warmJava.toString());
-        return run(environment, command);
+        Path out = nextOutput();
+        Path err = nextOutput();
+        try (Socket connection = server().send(out, err, List.of(arguments))) {
+            return result(List.of(arguments), CommandServer.exitCode(connection), out, err);
+        }
+    }
+
+    private CommandServer server() throws IOException {
+        synchronized (servers) {
+            CommandServer server = servers.get(jar);
+            if (server == null) {
+                server = CommandServer.start(process(environment, java()), jar, nextOutput());
+                servers.put(jar, server);
+            }
+            return server;
+        }
     }
 
     /** Runs {@code command} with exactly this environment. Several threads may call this at once. */
     public Result run(Map<String, String> variables, List<String> command) throws IOException, InterruptedException {
-        int number = commands.incrementAndGet();
-        Path out = home.resolve("command-" + number + ".out");
-        Path err = home.resolve("command-" + number + ".err");
-        ProcessBuilder builder = new ProcessBuilder(command)
-                .directory(home.toFile())
+        Path out = nextOutput();
+        Path err = nextOutput();
+        Process process = process(variables, command)
                 .redirectOutput(out.toFile())
-                .redirectError(err.toFile());
+                .redirectError(err.toFile())
+                .start();
+        try {
+            return result(command, process.onExit().thenApply(Process::exitValue), out, err);
+        } finally {
+            process.destroyForcibly();
+        }
+    }
+
+    private ProcessBuilder process(Map<String, String> variables, List<String> command) {
+        ProcessBuilder builder = new ProcessBuilder(command).directory(home.toFile());
         builder.environment().clear();
         builder.environment().putAll(variables);
-        Process process = builder.start();
-        boolean ended = process.waitFor(COMMAND_LIMIT.toSeconds(), TimeUnit.SECONDS);
-        process.destroyForcibly();
-        assertThat(ended).as("%s ends within %s", command, COMMAND_LIMIT).isTrue();
-        return new Result(command, process.exitValue(), Files.readString(out), Files.readString(err));
+        return builder;
+    }
+
+    private Path nextOutput() {
+        return home.resolve("command-" + commands.incrementAndGet() + ".out");
+    }
+
+    /** Waits for the end of a command. */
+    private Result result(List<String> command, Future<Integer> code, Path out, Path err)
+            throws IOException, InterruptedException {
+        long begin = System.nanoTime();
+        while (System.nanoTime() - begin < COMMAND_LIMIT.toNanos()) {
+            try {
+                int ended = code.get(200, TimeUnit.MILLISECONDS);
+                cluster.assertNobodyDied();
+                return new Result(command, ended, Files.readString(out), Files.readString(err));
+            } catch (TimeoutException e) {
+                cluster.assertNobodyDied();
+            } catch (ExecutionException e) {
+                throw new IOException(command + " has no exit code", e.getCause());
+            }
+        }
+        throw new AssertionError(command + " has not ended within " + COMMAND_LIMIT);
     }
 
     /**
@@ -279,7 +344,9 @@ public final class Commands implements AutoCloseable {
 
     @Override
     public void close() throws IOException, InterruptedException {
-        CommandServer.endAll(servers);
+        synchronized (servers) {
+            servers.values().forEach(server -> begun.add(server.process()));
+        }
         begun.forEach(Process::destroyForcibly);
         cluster.close();
         for (Process command : begun) {

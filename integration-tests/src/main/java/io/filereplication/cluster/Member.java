@@ -1,11 +1,14 @@
 package io.filereplication.cluster;
 
+import io.filereplication.Problem;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.RaftHealth;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -18,6 +21,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +42,7 @@ public class Member {
     private Consumer<FileReplicationNode.Builder> customization = unchanged -> {};
     private int copies = 1;
     private volatile @Nullable Run run;
+    private volatile boolean mayDie;
 
     /** A constructor of this class or a subclass. */
     @FunctionalInterface
@@ -186,6 +191,7 @@ public class Member {
 
     /** Ends a forked member with SIGKILL, and waits for its exit. Stops any other member. */
     public void kill() {
+        expectDeath();
         if (run instanceof Forked forked) {
             forked.process().destroyForcibly();
         }
@@ -198,10 +204,68 @@ public class Member {
         return run != null;
     }
 
+    /** Lets this member end by itself without failing the test, until {@link #stop}. */
+    public void expectDeath() {
+        mayDie = true;
+    }
+
+    /**
+     * Returns the member's error if it has ended although the test has not stopped it.
+     *
+     * @param isListed true if the leader lists this member. Ratis also closes the group of a member that was removed.
+     */
+    @SuppressWarnings("ReferenceEquality") // Each start is a run of its own.
+    Optional<String> death(RaftGroupId group, boolean isListed) {
+        Run observed = run;
+        Optional<String> error;
+        try {
+            error = error(observed, group, isListed);
+        } catch (IllegalStateException e) {
+            return Optional.empty(); // The member is starting or stopping, or does not have this group.
+        }
+        return error.filter(found -> !mayDie && observed == run).map(found -> id() + " has died: " + found);
+    }
+
+    private Optional<String> error(@Nullable Run observed, RaftGroupId group, boolean isListed) {
+        if (observed instanceof Forked forked) {
+            return forked.process().isAlive()
+                    ? Optional.empty()
+                    : Optional.of("exit code " + forked.process().exitValue() + ". " + describe(group));
+        }
+        if (server().getLifeCycleState() == LifeCycle.State.CLOSED || (isListed && hasClosed(group))) {
+            return Optional.of("Ratis has closed its server or its group. The output of the test has the cause");
+        }
+        return observed instanceof AsNode running
+                ? running.node()
+                        .group()
+                        .raftProblem()
+                        .filter(problem -> problem.details().code() == Problem.Code.LOG_UNWRITABLE)
+                        .map(RaftHealth.Problem::sentence)
+                : Optional.empty();
+    }
+
+    private boolean hasClosed(RaftGroupId group) {
+        RaftServer.Division division = division(group);
+        // A group that is removed from the server leaves its table before it closes.
+        return division.getInfo().getLifeCycleState() == LifeCycle.State.CLOSED && division.equals(division(group));
+    }
+
+    /** Waits until a forked member ends by itself, and returns its exit code. */
+    int awaitExit() throws InterruptedException {
+        expectDeath();
+        if (run instanceof Forked forked
+                && forked.process().waitFor(TestCluster.LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
+            stop();
+            return forked.process().exitValue();
+        }
+        throw new AssertionError(id() + " has not ended by itself");
+    }
+
     /** Closes the server or sends SIGTERM, and waits for the end. Does nothing if the member is stopped. */
     public void stop() {
         Run ending = run;
         run = null;
+        mayDie = false;
         if (ending == null) {
             return;
         }

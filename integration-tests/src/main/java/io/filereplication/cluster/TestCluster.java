@@ -26,10 +26,12 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -56,6 +58,7 @@ import org.apache.ratis.util.function.CheckedRunnable;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ConditionFactory;
 import org.awaitility.core.ConditionTimeoutException;
+import org.awaitility.core.TerminalFailureException;
 
 /**
  * The cluster of all tests, benchmarks and the demo: {@link Member}s on free loopback ports, each with a directory of its own, in this process or
@@ -63,6 +66,9 @@ import org.awaitility.core.ConditionTimeoutException;
  *
  * <p>By default, a put on a node in this process needs only one copy, so that the other nodes pull the file afterwards. See {@link
  * #holdingMajority}. {@link #assertConverged} makes the final checks of most tests.
+ *
+ * <p>If a member ends by itself, every wait of Awaitility and every command fails at once with that member's error, unless the test has called
+ * {@link Member#expectDeath}.
  *
  * <p>One thread starts and stops a member at a time. Others may read.
  */
@@ -78,6 +84,12 @@ public class TestCluster implements AutoCloseable {
     /** Where a server of Ratis 3.3.0 receives the messages of others. */
     private static final List<String> RPCS =
             List.of("RaftServerImpl.appendEntries", "RaftServerImpl.requestVote", "RaftServerImpl.installSnapshot");
+
+    private static final Set<TestCluster> OPEN = ConcurrentHashMap.newKeySet();
+
+    static {
+        Awaitility.setDefaultFailFastCondition(() -> OPEN.forEach(TestCluster::assertNobodyDied));
+    }
 
     /** The settings of members that start later, and of clients. */
     public final RaftProperties properties;
@@ -98,6 +110,7 @@ public class TestCluster implements AutoCloseable {
         this.directory = directory;
         this.properties = properties;
         found(size, kind);
+        OPEN.add(this);
     }
 
     /** Creates so many members, and makes them the first members of the group. */
@@ -242,6 +255,28 @@ public class TestCluster implements AutoCloseable {
             how.until(condition);
         } catch (ConditionTimeoutException e) {
             throw new AssertionError(e.getMessage() + "\n" + describe(), e);
+        }
+    }
+
+    /** Fails with the error of a member that has ended by itself. */
+    void assertNobodyDied() {
+        for (Member member : members) {
+            boolean isListed = members.stream().anyMatch(leader -> lists(leader, member));
+            member.death(id(), isListed).ifPresent(error -> {
+                throw new TerminalFailureException(error);
+            });
+        }
+    }
+
+    private boolean lists(Member leader, Member member) {
+        try {
+            return leader.leads(id())
+                    && leader.division(id())
+                                    .getRaftConf()
+                                    .getPeer(member.peer().getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER)
+                            != null;
+        } catch (IllegalStateException e) {
+            return false; // It is forked, starting or stopping.
         }
     }
 
@@ -561,6 +596,7 @@ public class TestCluster implements AutoCloseable {
     /** Stops the members in this process, and kills the forked ones. */
     @Override
     public void close() {
+        OPEN.remove(this);
         reconnect();
         together(members(), Member::kill);
     }

@@ -14,6 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ToLongFunction;
 import org.awaitility.core.ConditionTimeoutException;
+import org.awaitility.core.TerminalFailureException;
 
 /**
  * The demo: {@code mvn -B -ntp -q -Pdemo verify}. Three nodes run on this machine. A compactor merges small Parquet files, each time in one
@@ -101,6 +102,10 @@ public final class Demo {
             boolean isRight = show(nodes);
             say(isRight ? "The demo ended well." : "The demo failed: see above.");
             return isRight;
+        } catch (TerminalFailureException e) {
+            // A node has died, and the message has the end of its log.
+            say("The demo failed: " + e.getMessage());
+            return false;
         } catch (IOException | SQLException | AssertionError | ConditionTimeoutException e) {
             out.println(nodes.describe());
             say("The demo failed: " + e.getMessage());

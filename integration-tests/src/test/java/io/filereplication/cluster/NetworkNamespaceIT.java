@@ -23,12 +23,15 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * The network cable is pulled in the middle of a file. Two nodes run in two network namespaces with a virtual Ethernet between them. The
  * test needs root and {@code ip}, and is skipped without them.
  */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
 class NetworkNamespaceIT {
     private static final int MIB = 1 << 20;
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

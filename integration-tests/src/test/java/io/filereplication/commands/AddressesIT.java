@@ -10,8 +10,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Listen addresses, and nodes that restart at another address, like pods. On Linux, all of 127.0.0.0/8 is the local machine. */
@@ -22,6 +23,7 @@ class AddressesIT {
     private int puts;
 
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.0.2")
     void nodesThatComeBackUnderOtherAddressesFindOneAnother() throws Exception {
         Path hosts = home.resolve("hosts");
         try (Commands commands = new Commands(home)) {
@@ -98,9 +100,8 @@ class AddressesIT {
         Files.deleteIfExists(log);
         List<String> arguments = new ArrayList<>(List.of("--peer", peer));
         arguments.addAll(List.of(more));
-        Process node = commands.start("n1", arguments.toArray(String[]::new));
-        assertThat(node.waitFor(60, TimeUnit.SECONDS)).as("the node ends").isTrue();
-        assertThat(node.exitValue()).isPositive();
+        commands.start("n1", arguments.toArray(String[]::new));
+        assertThat(commands.awaitExit("n1")).isPositive();
         return Files.readString(log);
     }
 }

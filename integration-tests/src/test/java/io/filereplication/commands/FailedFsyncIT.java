@@ -26,12 +26,15 @@ import java.util.stream.Stream;
 import org.assertj.core.api.InstanceOfAssertFactories;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * The medium is full for a moment, so one fsync fails. Afterwards the bytes can still be read, and the next fsync succeeds,
  * but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and a loop device.
  */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs a loop device")
 class FailedFsyncIT {
     /** Only the fsync of a file of this size fails. A node writes further bytes with direct I/O, which fails earlier. */
     private static final int FILE_BYTES = 4 << 20;

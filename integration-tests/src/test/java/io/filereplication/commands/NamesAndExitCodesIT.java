@@ -16,6 +16,8 @@ import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** File names stay as typed, and exit codes are reliable for scripts. */
@@ -99,6 +101,7 @@ class NamesAndExitCodesIT {
 
     /** Without a UTF-8 locale, Java replaces every non-ASCII byte with the same character, so two names could become one. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs a Java whose file names follow the locale")
     void withoutAUtf8LocaleNamesBeyondAsciiAreRefusedAndOthersWork() throws Exception {
         Path umlaut = commands.file("ä.txt", "some bytes");
         for (Result refused : List.of(
@@ -119,6 +122,7 @@ class NamesAndExitCodesIT {
 
     /** Service managers often set no locale. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs a Java whose file names follow the locale")
     void aNodeWithoutAUtf8LocaleEndsWithTheExitCodeForSettings() throws Exception {
         Result refused = fromCron("node", "--id", "n9", "--peer", commands.peer("n9"));
 
@@ -128,6 +132,7 @@ class NamesAndExitCodesIT {
 
     /** With a UTF-8 locale, Java replaces invalid bytes with U+FFFD. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc")
     void aNameThatIsNotUtf8IsRefusedAndTheReplacementCharacterItselfIsNot() throws Exception {
         commands.on(N1, "put", file.toString(), "latin/\uFFFD").succeeds();
 
@@ -149,6 +154,7 @@ class NamesAndExitCodesIT {
     }
 
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs paths of 4,096 bytes")
     void theLongestNamesGoInAndOut() throws Exception {
         String name = "x".repeat(255);
         String longest = ("d".repeat(255) + "/").repeat(12).substring(0, 3072 - 250 - 1) + "/" + "y".repeat(250);
@@ -166,6 +172,7 @@ class NamesAndExitCodesIT {
 
     /** Writes to {@code /dev/full} fail as on a full disk. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /dev/full")
     void resultsThatCannotBeWrittenAreAFailureButAPutThatIsDoneIsDone() throws Exception {
         for (Result lost : List.of(
                 throughShell("exec \"$@\" > /dev/full", "get", "source", "-"),

@@ -76,6 +76,7 @@ class NodeHealthIT {
     void aNodeThatHearsOfNoLeaderIsNotReadyAndOneThatWasPausedForTooLongEnds() throws Exception {
         Process n2 = NODES.get("n2");
         Process n3 = NODES.get("n3");
+        commands.expectDeath("n3");
         signal("-STOP", n2);
         signal("-STOP", n3);
 
@@ -105,7 +106,7 @@ class NodeHealthIT {
 
         commands.await("n1 is ready", () -> get("/ready").statusCode() == 200);
         commands.await("Ratis has noticed a pause of n3", () -> n3.waitFor(10, TimeUnit.SECONDS) || endsAfterPause(n3));
-        assertEndsWith(n3, "n3", "n3 has ended: The Raft server is closed");
+        assertEndsWith("n3", "n3 has ended: The Raft server is closed");
         startNode("n3");
         commands.awaitWell("n1");
     }
@@ -115,6 +116,7 @@ class NodeHealthIT {
     void aNodeWhoseRaftLogCannotBeWrittenEndsAndCatchesUpAfterARestart() throws Exception {
         assumeTrue(Files.isExecutable(PRLIMIT), "needs prlimit");
         Process n2 = NODES.get("n2");
+        commands.expectDeath("n2");
         run(PRLIMIT.toString(), "--pid", Long.toString(n2.pid()), "--fsize=4096");
 
         for (String path : List.of("a/file", "a/second", "a/third")) {
@@ -126,15 +128,14 @@ class NodeHealthIT {
             commands.on("n1", put.toArray(String[]::new)).succeeds();
         }
 
-        assertEndsWith(n2, "n2", "n2 has ended: The Raft log cannot be written: File too large");
+        assertEndsWith("n2", "n2 has ended: The Raft log cannot be written: File too large");
         startNode("n2");
         commands.awaitWell("n1");
         commands.awaitText("n2", "a/file", "content");
     }
 
-    private static void assertEndsWith(Process process, String id, String sentence) throws Exception {
-        assertThat(process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
-        assertThat(process.exitValue()).isEqualTo(1);
+    private static void assertEndsWith(String id, String sentence) throws Exception {
+        assertThat(commands.awaitExit(id)).isEqualTo(1);
         Path log = commands.directory(id).resolve("log");
         commands.await(
                 "the log has \"" + sentence + '"', () -> Files.readString(log).contains(sentence));

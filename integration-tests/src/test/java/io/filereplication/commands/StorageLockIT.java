@@ -8,7 +8,6 @@ import io.filereplication.cluster.Commands;
 import io.filereplication.disk.LocalDisk;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -30,12 +29,9 @@ class StorageLockIT {
                             .hasMessageContaining("in use");
                 }
 
-                Process node = commands.start("n1", "--peer", commands.peer("n1"));
+                commands.start("n1", "--peer", commands.peer("n1"));
 
-                assertThat(node.waitFor(60, TimeUnit.SECONDS))
-                        .as("the node ends")
-                        .isTrue();
-                assertThat(node.exitValue()).isNotZero();
+                assertThat(commands.awaitExit("n1")).isNotZero();
                 assertThat(commands.directory("n1").resolve("log")).content().contains("in use by another process");
             }
             LocalDisk.open(root).close();

@@ -1,39 +1,35 @@
 package io.filereplication.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.cluster.Commands;
+import io.filereplication.cluster.TestCluster;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Short runs of the demo and of the losses campaign. */
 class DemoIT {
+    private static final Path GCC = Path.of("/usr/bin/gcc");
+    private static final String TEMPORARY_ON_A_MAC =
+            "private/var/folders/zz/zyxvpxvq6csfxvn_n0000000000000/T/file-replication-12345678901234567890";
+
     private final ByteArrayOutputStream said = new ByteArrayOutputStream();
     private final PrintStream out = new PrintStream(said, true, StandardCharsets.UTF_8);
 
     @TempDir
     Path home;
 
-    private Commands nodes;
-
-    @BeforeEach
-    void open() throws Exception {
-        nodes = new Commands(home);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        nodes.close();
-    }
-
-    @Test
-    void everyQueryOverAViewIsRightWhileFilesAreMergedAndANodeIsKilled() throws Exception {
+    private void assertDemoPasses(Commands nodes) throws InterruptedException {
         boolean isRight = new Demo(out, 6, 1).run(nodes);
 
         assertThat(said.toString(StandardCharsets.UTF_8)).contains("The demo ended well");
@@ -41,9 +37,53 @@ class DemoIT {
     }
 
     @Test
+    void everyQueryOverAViewIsRightWhileFilesAreMergedAndANodeIsKilled() throws Exception {
+        try (Commands nodes = new Commands(home)) {
+            assertDemoPasses(nodes);
+        }
+    }
+
+    /** The library mac.c imitates a Mac for the nodes and commands. */
+    @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs LD_PRELOAD")
+    void theDemoPassesUnderTheConditionsOfAMac() throws Exception {
+        assumeTrue(Files.isExecutable(GCC), "needs gcc");
+        Path library = home.resolve("mac.so");
+        Path source = Path.of(DemoIT.class.getResource("mac.c").toURI());
+        Process compiler = new ProcessBuilder(
+                        GCC.toString(), "-shared", "-fPIC", "-o", library.toString(), source.toString(), "-ldl")
+                .redirectErrorStream(true)
+                .start();
+        assertThat(compiler.onExit()).succeedsWithin(TestCluster.LONG_TIMEOUT);
+        assertThat(compiler.exitValue()).as(compiler.inputReader().readLine()).isZero();
+        Path disk = Files.createDirectories(home.resolve(TEMPORARY_ON_A_MAC)).toRealPath();
+
+        try (Commands nodes =
+                new Commands(disk, List.of(), Map.of("LD_PRELOAD", library.toString(), "MAC_DISK", disk.toString()))) {
+            assertDemoPasses(nodes);
+
+            assertThat(nodes.directory("n1").resolve("log")).content().contains("upper");
+        }
+    }
+
+    @Test
+    void theDemoStopsWithTheErrorOfANodeThatDies() throws Exception {
+        try (Commands nodes = new Commands(home)) {
+            Files.writeString(
+                    Files.createDirectory(nodes.directory("n2")).resolve("node.properties"), "node.colour = red");
+
+            assertThat(new Demo(out, 6, 1).run(nodes)).isFalse();
+
+            assertThat(said.toString(StandardCharsets.UTF_8)).contains("The demo failed: n2 has died", "node.colour");
+        }
+    }
+
+    @Test
     void noFileIsLostWhenItsOriginLosesItsDiskAtOnce() throws Exception {
-        assertThat(new Losses(out).run(nodes, 4, 3))
-                .as(said.toString(StandardCharsets.UTF_8))
-                .isZero();
+        try (Commands nodes = new Commands(home)) {
+            assertThat(new Losses(out).run(nodes, 4, 3))
+                    .as(said.toString(StandardCharsets.UTF_8))
+                    .isZero();
+        }
     }
 }

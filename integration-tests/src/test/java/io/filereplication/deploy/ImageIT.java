@@ -13,6 +13,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -20,6 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
  * container of docs/deploy/kubernetes.yaml there: with a read-only root, as a user without a name, and with volumes that belong to
  * root and to the user's group.
  */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
 class ImageIT {
     private static final Path DOCKERFILE = Path.of("../docs/deploy/Dockerfile");
 

@@ -20,14 +20,16 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Runs the nodes of docs/deploy/kubernetes.yaml as processes, with the arguments of the file, and imitates what Kubernetes does to
  * them. On Linux, all of 127.0.0.0/8 is the local machine, so each pod has its own address.
  */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.1.1")
 class PodsIT {
     private static final List<String> PODS = List.of("files-0", "files-1", "files-2");
 
@@ -53,15 +55,15 @@ class PodsIT {
         Files.move(next, home.resolve("hosts"), StandardCopyOption.REPLACE_EXISTING);
     }
 
-    private Process start(Commands commands, String pod, String address) throws Exception {
-        return start(commands, pod, address, "");
+    private void start(Commands commands, String pod, String address) throws Exception {
+        start(commands, pod, address, "");
     }
 
     /**
      * Starts the container of {@code pod}, at {@code address}, without the argument {@code missing}. Volumes are directories of the
      * test.
      */
-    private Process start(Commands commands, String pod, String address, String missing) throws Exception {
+    private void start(Commands commands, String pod, String address, String missing) throws Exception {
         addresses.put(pod, address);
         Path volumes = Files.createDirectories(commands.directory(pod));
         Files.createDirectories(volumes.resolve("raft/lost+found"));
@@ -85,7 +87,7 @@ class PodsIT {
         arguments.add("--dir=" + volumes.resolve("raft/node"));
         List<String> command = new ArrayList<>(List.of("env", "HOSTNAME=" + pod));
         command.addAll(commands.command(arguments));
-        return commands.launch(pod, command);
+        commands.launch(pod, command);
     }
 
     /** The directory with the secret of {@code pod}. */
@@ -173,9 +175,8 @@ class PodsIT {
         commands.kill("files-1");
         TestCluster.wipe(commands.directory("files-1").resolve("raft"));
         TestCluster.wipe(commands.directory("files-1").resolve("files"));
-        Process refused = start(commands, "files-1", "127.0.1.2", "--join");
-        assertThat(refused.waitFor(2, TimeUnit.MINUTES)).isTrue();
-        assertThat(refused.exitValue()).isEqualTo(2);
+        start(commands, "files-1", "127.0.1.2", "--join");
+        assertThat(commands.awaitExit("files-1")).isEqualTo(2);
         assertThat(Files.readString(commands.directory("files-1").resolve("log")))
                 .contains("start this node with --join and without an id");
 

@@ -8,9 +8,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also runs the README's commands there. */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 class CommandLineIT {
     @TempDir
     Path home;

@@ -12,6 +12,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -98,6 +100,7 @@ class InstallationIT {
     }
 
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs bash 4")
     void bashCompletesCommandsAndOptions() throws Exception {
         try (Commands commands = new Commands(home)) {
             Commands.Result said = afterInstalling(commands, javas().get(0), """

@@ -15,12 +15,15 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Tests the runbook in docs/operations.md. The test causes each incident, runs the document's commands, and checks the result. The
  * nodes run the command-line jar, with settings from files and mutual TLS.
  */
+@EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 class OperationsIT {
     private static final Path DOCUMENT = Documents.root().resolve("docs/operations.md");
     private static final String FULL_DISK = "The disk is full";

@@ -20,7 +20,7 @@ import java.util.regex.Pattern;
 
 /**
  * Runs shell blocks of a document as one script, in a temporary directory and with free ports. The script ends at the first command
- * that fails. The command {@code fr} is in the path, and uses a {@link CommandServer}. Nodes that the script has started end with the script.
+ * that fails, or when a node dies. The command {@code fr} is in the path, and uses a {@link CommandServer}. Nodes that the script has started end with the script.
  */
 final class ShellScript implements AutoCloseable {
     /** A port in the documents, such as 6203: 6, number of the node, 0, number of the port. */
@@ -39,6 +39,12 @@ final class ShellScript implements AutoCloseable {
     private final StringBuilder script = new StringBuilder("""
             set -euo pipefail
             trap 'kill -9 $(jobs -pr) 2> /dev/null || true; wait' EXIT
+            # The documents poll with sleep. A node that has died would keep them waiting.
+            sleep() {
+              jobs > "$0.jobs"
+              if grep ' Exit [0-9]' "$0.jobs"; then tail -n 20 -- */log; exit 1; fi
+              command sleep "$@"
+            }
             """);
 
     /** Replaces the directory {@code documented} in all commands with a directory below {@code home}. */

@@ -126,6 +126,7 @@ class OnDemandIT {
                     throw new IllegalStateException("expected by the test");
                 }
             };
+            away.expectDeath();
             away.start(cluster.group());
             cluster.await(
                     "the group stops after a bug",
@@ -137,6 +138,7 @@ class OnDemandIT {
                     throw new IOException("expected by the test");
                 }
             };
+            away.expectDeath();
             away.start(cluster.group());
             cluster.await(
                     "the group stops",

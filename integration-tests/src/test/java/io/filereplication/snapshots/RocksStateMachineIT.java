@@ -13,10 +13,13 @@ import org.apache.ratis.protocol.Message;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The example's store on stock Ratis servers, without the plugin. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
+@EnabledOnOs(value = OS.LINUX, architectures = "amd64", disabledReason = "needs the library in RocksDB's jar")
 class RocksStateMachineIT {
     @TempDir
     Path directory;

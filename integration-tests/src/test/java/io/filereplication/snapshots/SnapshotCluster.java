@@ -1,6 +1,7 @@
 package io.filereplication.snapshots;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.snapshots.SnapshotMember.Store;
@@ -21,6 +22,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.condition.OS;
 
 /**
  * A {@link TestCluster} of {@link SnapshotMember}s, with a writer of numbers for each group. The members take a snapshot every 30 log entries and
@@ -45,6 +47,9 @@ final class SnapshotCluster extends TestCluster {
 
     SnapshotCluster(Path directory, Store store) {
         super(directory, 0, settings(), SnapshotMember::new);
+        assumeTrue(
+                store != Store.ROCKS || (OS.LINUX.isCurrentOs() && "amd64".equals(System.getProperty("os.arch"))),
+                "RocksDB's jar has the library for Linux on x86-64");
         this.store = store;
     }
 

@@ -46,6 +46,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -679,6 +681,7 @@ final class FileChangeTest {
 
     /** The kernel makes the content when it is read, and reports no size. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc")
     void aSourceWithoutASizeIsRegistered() throws Exception {
         Path source = Path.of("/proc/self/cmdline");
 

@@ -50,6 +50,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs. */
@@ -361,6 +363,7 @@ class SetupCheckTest {
     }
 
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.0.2")
     void warnsOfSettingsThatMayBeIntended() throws Exception {
         RaftProperties copiedTooEarly = new RaftProperties(properties);
         self = at(self, "127.0.0.2:" + port(self.getDataStreamAddress()));

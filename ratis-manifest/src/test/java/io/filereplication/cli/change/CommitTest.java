@@ -31,6 +31,8 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A command sends the bytes of a file only if the node did not copy the file itself. */
@@ -96,7 +98,9 @@ class CommitTest {
             while (files > 0) {
                 UploadProto upload = UploadProto.parseFrom(command.receive());
                 uploads.add(upload);
-                maxOpen = Math.max(maxOpen, openSources());
+                if (OS.LINUX.isCurrentOs()) {
+                    maxOpen = Math.max(maxOpen, openSources());
+                }
                 String path = upload.getOffer().getPath();
                 boolean copied = seesFiles && !awaitsData && !path.isEmpty() && !path.endsWith("unseen");
                 if (!awaitsData) {
@@ -162,6 +166,7 @@ class CommitTest {
 
     /** A process may open 1,024 files by default, and a change can have 10,000. */
     @Test
+    @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc")
     void sourcesAreOpenedOneAfterAnother() throws Exception {
         String[] sources = new String[20];
         for (int i = 0; i < sources.length; i++) {
