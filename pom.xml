@@ -62,6 +62,7 @@
     <palantir-java-format.version>2.103.0</palantir-java-format.version>
     <protoc.version>3.25.9</protoc.version>
 
+    <build-helper-maven-plugin.version>3.6.2</build-helper-maven-plugin.version>
     <maven-antrun-plugin.version>3.2.0</maven-antrun-plugin.version>
     <maven-assembly-plugin.version>3.7.1</maven-assembly-plugin.version>
     <maven-clean-plugin.version>3.5.0</maven-clean-plugin.version>
@@ -88,10 +89,13 @@
     <!-- Surefire would walk the stack for each line of output, to find its test. A process runs one test at a time. -->
     <surefire.stackTraceMaxFrames>0</surefire.stackTraceMaxFrames>
 
-    <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. The static checks follow it too. -->
+    <!-- The profile "slow" runs the tests with these tags, and the static checks. -->
+    <excludedGroups>slow,root</excludedGroups>
+    <skipChecks>true</skipChecks>
+
+    <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. -->
     <skipTests>false</skipTests>
     <skipITs>${skipTests}</skipITs>
-    <skipChecks>${skipTests}</skipChecks>
     <spotless.check.skip>${skipChecks}</spotless.check.skip>
     <testCompile.skip>false</testCompile.skip>
     <proto.directory>${project.basedir}/src/main/proto</proto.directory>
@@ -403,8 +407,7 @@
               <!-- Keeps the digests of the tests' trees out of the user's home directory. -->
               <XDG_CACHE_HOME>${project.build.directory}/cache</XDG_CACHE_HOME>
             </environmentVariables>
-            <!-- A cluster test waits much, so six classes run at once. They keep two processors busy. More would cost time, because a cluster that waits for a processor still sends heartbeats. -->
-            <forkCount>6</forkCount>
+            <forkCount>${test.forks}</forkCount>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <!-- Begins with the classes that wait longest, and ends with the short ones of the package "cluster". -->
             <runOrder>reversealphabetical</runOrder>
@@ -515,6 +518,39 @@
 
     <plugins>
       <plugin>
+        <!-- Sets test.forks, the number of classes of cluster tests that run at once. They wait much, so a processor serves two or three. More would
+             cost time, because a cluster that waits for a processor still sends heartbeats. The maximum is 12, because each takes up to 1 GB. -->
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>build-helper-maven-plugin</artifactId>
+        <version>${build-helper-maven-plugin.version}</version>
+        <executions>
+          <execution>
+            <id>forks-of-processors</id>
+            <goals>
+              <goal>cpu-count</goal>
+            </goals>
+            <configuration>
+              <cpuCount>test.forks.wanted</cpuCount>
+              <factor>2.5</factor>
+            </configuration>
+          </execution>
+          <execution>
+            <id>max-forks</id>
+            <phase>initialize</phase>
+            <goals>
+              <goal>regex-property</goal>
+            </goals>
+            <configuration>
+              <name>test.forks</name>
+              <value>${test.forks.wanted}</value>
+              <regex>^(?!1[01]$)\d\d+$</regex>
+              <replacement>12</replacement>
+              <failIfNoMatch>false</failIfNoMatch>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-enforcer-plugin</artifactId>
         <executions>
@@ -578,6 +614,39 @@
 
   <profiles>
     <profile>
+      <!-- mvn -B -ntp -Pslow verify: runs the static checks, and exactly the tests that "mvn verify" leaves out. -->
+      <id>slow</id>
+      <properties>
+        <groups>slow,root</groups>
+        <excludedGroups />
+        <skipChecks>${skipTests}</skipChecks>
+      </properties>
+    </profile>
+    <profile>
+      <!-- A test that is named with -Dtest runs, whatever its tags. -->
+      <id>named-tests</id>
+      <activation>
+        <property>
+          <name>test</name>
+        </property>
+      </activation>
+      <properties>
+        <excludedGroups />
+      </properties>
+    </profile>
+    <profile>
+      <!-- The same for -Dit.test. -->
+      <id>named-cluster-tests</id>
+      <activation>
+        <property>
+          <name>it.test</name>
+        </property>
+      </activation>
+      <properties>
+        <excludedGroups />
+      </properties>
+    </profile>
+    <profile>
       <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify: runs many seeds and no other tests. -->
       <id>simulation</id>
       <properties>
@@ -639,6 +708,9 @@
     <profile>
       <!-- mvn -B -ntp -Pcoverage verify: writes reports to target/site/jacoco and target/site/jacoco-it in each module. -->
       <id>coverage</id>
+      <properties>
+        <excludedGroups />
+      </properties>
       <build>
         <plugins>
           <plugin>

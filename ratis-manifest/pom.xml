@@ -211,7 +211,7 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
           <!-- Many of these tests wait for elections. Those of the packages "upgrade" and "plugin" wait longest, so they begin early. -->
-          <forkCount>5</forkCount>
+          <forkCount>${test.forks}</forkCount>
           <runOrder>reversealphabetical</runOrder>
         </configuration>
       </plugin>

@@ -15,12 +15,14 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
 import java.util.concurrent.Executor;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.slf4j.Logger;
 
 /** Packages have no cycles and depend only on lower packages. Only Ratis's shaded protobuf is used. */
+@Tag("slow")
 class RatisArchitectureTest {
 
     private static final String ROOT = "io.filereplication";

@@ -16,12 +16,14 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.slf4j.Logger;
 
 /** The structure of the module: no Ratis, no cycles, and each package depends only on those below it. */
+@Tag("slow")
 class ArchitectureTest {
 
     private static final String ROOT = "io.filereplication";

@@ -23,6 +23,7 @@ import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -67,6 +68,7 @@ class JoinIT {
     }
 
     @Test
+    @Tag("slow")
     void aNodeThatDiedWhileItWasAddedBlocksNoLaterChangeOfABusyGroup() throws Exception {
         cluster.start();
         cluster.put(1, "a", new byte[1]);

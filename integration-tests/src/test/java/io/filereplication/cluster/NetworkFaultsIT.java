@@ -26,12 +26,14 @@ import org.apache.ratis.thirdparty.io.netty.buffer.PooledByteBufAllocator;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Two real nodes. The second fetches from the first through a proxy that simulates network faults. */
+@Tag("slow")
 class NetworkFaultsIT {
     private static final int MIB = 1 << 20;
     /** Minimum direct memory that a leaked stream would hold: one of Netty's first read buffers. */

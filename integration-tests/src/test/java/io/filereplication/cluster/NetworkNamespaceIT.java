@@ -22,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -32,6 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
  * test needs root and {@code ip}, and is skipped without them.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
+@Tag("root")
 class NetworkNamespaceIT {
     private static final int MIB = 1 << 20;
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

@@ -15,6 +15,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -137,6 +138,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void bytesThatRottedOnAPeerAreNeitherTakenNorKept() throws Exception {
         cluster.start();
         cluster.stop(3);

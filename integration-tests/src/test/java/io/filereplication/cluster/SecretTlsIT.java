@@ -15,6 +15,7 @@ import java.util.TreeMap;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -63,6 +64,7 @@ class SecretTlsIT {
     }
 
     @Test
+    @Tag("slow")
     void aPlainClusterSwitchesNodeByNodeAndNamesTheMembersThatDiffer() throws Exception {
         Map<String, byte[]> expected = new TreeMap<>(Map.of("plain", new byte[] {1}, "tls", new byte[] {2}));
         try (TestCluster cluster = new TestCluster(directory, 3).holdingMajority()) {

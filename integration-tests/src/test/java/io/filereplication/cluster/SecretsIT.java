@@ -27,11 +27,13 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Secrets rotate without authentication failures, and never appear in a log. */
+@Tag("slow")
 class SecretsIT {
     private static final int ROTATIONS = 10;
     private static final int FILES = 1_000;

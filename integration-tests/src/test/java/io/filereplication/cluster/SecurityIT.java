@@ -35,6 +35,7 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -78,6 +79,7 @@ class SecurityIT {
 
     /** Only Raft's port requires a client certificate. At the data stream port, clients need the secret. See SECURITY.md. */
     @Test
+    @Tag("slow")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", STRANGER);
         cluster.customize(1, node -> node.setParameters(certificates.mutualTls("n1")));
@@ -108,6 +110,7 @@ class SecurityIT {
 
     /** The data stream ports use one-way TLS, in which only servers have certificates. The Raft ports use no TLS. */
     @Test
+    @Tag("slow")
     void replicatesOverTlsAtTheDataStreamPortAlone() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         for (int i = 1; i <= 3; i++) {
@@ -133,6 +136,7 @@ class SecurityIT {
      * certificate there, so the secret authenticates the client.
      */
     @Test
+    @Tag("slow")
     void atTheDataStreamPortTheServerNeedsItsCertificateAndTheClientTheSecret() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         for (int i = 1; i <= 3; i++) {
@@ -197,6 +201,7 @@ class SecurityIT {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Timeout(value = 5, unit = TimeUnit.MINUTES)
+    @Tag("slow")
     void secretsRotateWhileFilesKeepComingWithoutOneRefusal(boolean hasTls) throws Exception {
         for (int i = 1; i <= 3; i++) {
             write(i, "old");

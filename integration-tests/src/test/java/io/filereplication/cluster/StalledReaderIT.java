@@ -23,10 +23,12 @@ import java.util.TreeMap;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A peer with the right secret requests more bytes than the network buffers hold, and reads nothing. */
+@Tag("slow")
 class StalledReaderIT {
     private static final int MIB = 1 << 20;
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

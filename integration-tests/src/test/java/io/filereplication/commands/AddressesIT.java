@@ -10,12 +10,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Listen addresses, and nodes that restart at another address, like pods. On Linux, all of 127.0.0.0/8 is the local machine. */
+@Tag("slow")
 class AddressesIT {
     @TempDir
     Path home;

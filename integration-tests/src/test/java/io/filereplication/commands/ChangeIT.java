@@ -8,10 +8,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Several files in one change, on the command line. */
+@Tag("slow")
 class ChangeIT {
     @TempDir
     Path home;

@@ -25,6 +25,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.assertj.core.api.InstanceOfAssertFactories;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -35,6 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
  * but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and a loop device.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs a loop device")
+@Tag("root")
 class FailedFsyncIT {
     /** Only the fsync of a file of this size fails. A node writes further bytes with direct I/O, which fails earlier. */
     private static final int FILE_BYTES = 4 << 20;

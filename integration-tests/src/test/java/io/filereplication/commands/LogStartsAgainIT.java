@@ -9,10 +9,12 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Nodes lose their Raft log but keep their files. The new log uses the log indexes of old files again. */
+@Tag("slow")
 class LogStartsAgainIT {
     @TempDir
     Path home;

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -17,6 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
  *
  * <p>The old build is the present one, or the jar that the system property {@code old.jar} names.
  */
+@Tag("slow")
 class NextFormatIT {
     private static final List<String> NODES = List.of("n1", "n2", "n3");
 

@@ -21,10 +21,12 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A node that cannot work reports its problem. If only a restart helps, its process ends. */
+@Tag("slow")
 class NodeHealthIT {
     private static final Path PRLIMIT = Path.of("/usr/bin/prlimit");
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

@@ -12,12 +12,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Short runs of the demo and of the losses campaign. */
+@Tag("slow")
 class DemoIT {
     private static final Path GCC = Path.of("/usr/bin/gcc");
     private static final String TEMPORARY_ON_A_MAC =

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
  * root and to the user's group.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
+@Tag("root")
 class ImageIT {
     private static final Path DOCKERFILE = Path.of("../docs/deploy/Dockerfile");
 

@@ -20,6 +20,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -30,6 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * them. On Linux, all of 127.0.0.0/8 is the local machine, so each pod has its own address.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.1.1")
+@Tag("slow")
 class PodsIT {
     private static final List<String> PODS = List.of("files-0", "files-1", "files-2");
 

@@ -32,6 +32,7 @@ import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -168,6 +169,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void membersThatStopBeforeTheFirstElectionStillGetFilesAndSoDoesAListener() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -198,6 +200,7 @@ class ExistingProgramIT {
 
     /** Otherwise two new members would begin a second history without the files. */
     @Test
+    @Tag("slow")
     void newMembersWaitForTheOnlyMemberThatHasTheFiles() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -224,6 +227,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void itsOwnGroupIsNeverTakenOver() throws Exception {
         ExistingProgram n1 = member("n1");
         RaftGroup group = group(n1);
@@ -279,6 +283,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void aNewGroupThatWasTakenOverRejectsTheFirstEntryWithTheTwoWays() throws Exception {
         ExistingProgram n1 = member("n1");
         assertThatIllegalArgumentException()
@@ -291,6 +296,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void aNewMemberThatWasTakenOverNeitherSkipsNorAddsAnEntry() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -315,6 +321,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void aMemberThatHasSeenTheFileGroupNeverBeginsAnother() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -334,6 +341,7 @@ class ExistingProgramIT {
 
     /** The file group may have a disk of its own, so the program's group can have a leader all the time. */
     @Test
+    @Tag("slow")
     void aMemberThatLostItsLogAndOneThatNeverGotItDoNotElectEachOther() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -363,6 +371,7 @@ class ExistingProgramIT {
 
     /** Releases have always started with the directory of a group that the program has removed. */
     @Test
+    @Tag("slow")
     void aStoredGroupForWhichTheRegistryHasNothingStaysAsItIs() throws Exception {
         ExistingProgram n1 = member("n1");
         for (int start = 0; start < 2; start++) {

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -19,6 +20,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Unpacks {@code file-replication-VERSION.tar.gz}, which {@code mvn package} makes, with the commands of docs/cli.md. */
+@Tag("slow")
 class InstallationIT {
     /** An installation must not depend on its path. */
     private static final String HOME = "a user's home";

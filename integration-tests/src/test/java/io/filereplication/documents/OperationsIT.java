@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
  * nodes run the command-line jar, with settings from files and mutual TLS.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
+@Tag("slow")
 class OperationsIT {
     private static final Path DOCUMENT = Documents.root().resolve("docs/operations.md");
     private static final String FULL_DISK = "The disk is full";

@@ -34,6 +34,7 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -82,6 +83,7 @@ class ReadingIT {
     }
 
     @Test
+    @Tag("slow")
     void aViewShowsTheFilesOfBeforeAndTheLinkLeadsToTheNewOnes() throws Exception {
         Files.createDirectory(home.resolve("views"));
         try (Commands commands = new Commands(home);

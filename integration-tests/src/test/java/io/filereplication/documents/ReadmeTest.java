@@ -34,16 +34,16 @@ class ReadmeTest {
     private static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
 
     @Test
-    void firstShellBlockIsTheDemoAndTheSecondWhatCiRuns() throws Exception {
+    void ciRunsTheDemoTheTestsAndTheSlowSuites() throws Exception {
         List<String> blocks = Documents.blocks(Documents.root().resolve("README.md"), "sh").stream()
                 .map(Documents.Block::text)
                 .toList();
 
         assertThat(blocks.get(0)).isEqualTo("mvn -B -ntp -q -Pdemo verify\n");
         assertThat(blocks.get(1)).isEqualTo("mvn -B -ntp verify\n");
-        assertThat(Documents.read(".ci/run").lines().filter(line -> line.startsWith("mvn")))
-                .as("the command in .ci/run")
-                .containsExactly(blocks.get(1).strip());
+        assertThat(Documents.read(".ci/run").lines().map(String::strip))
+                .as("the commands in .ci/run")
+                .containsSequence(blocks.get(0).strip(), blocks.get(1).strip(), "mvn -B -ntp -Pslow verify");
     }
 
     @Test

@@ -29,6 +29,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -118,6 +119,7 @@ class CountingServerIT {
     }
 
     @Test
+    @Tag("slow")
     void replicatesAfterARestartWithTheGroupsItHad() throws Exception {
         start(2);
         RaftGroupId files = addFiles();
@@ -134,6 +136,7 @@ class CountingServerIT {
     }
 
     @Test
+    @Tag("slow")
     void aGroupThatIsRemovedGivesItsStorageBackAndAnswersNobody() throws Exception {
         start(2);
         RaftGroupId gone = addFiles();
@@ -191,6 +194,7 @@ class CountingServerIT {
     /** Also removes the group from its leader. The other members elect a new leader, and puts find that leader. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @Tag("slow")
     void aGroupThatWasRemovedCanBeAddedAgain(boolean whereItIsLed) throws Exception {
         start(3);
         RaftGroupId files = addFiles();
@@ -224,6 +228,7 @@ class CountingServerIT {
     }
 
     @Test
+    @Tag("slow")
     void refusesAGroupTwiceAndStorageInsideAnothers() throws Exception {
         start(1);
         RaftGroupId files = addFiles();
@@ -247,6 +252,7 @@ class CountingServerIT {
 
     /** Server first, plugin first, twice, and before the start. */
     @Test
+    @Tag("slow")
     void closesInAnyOrder() throws Exception {
         start(1);
         RaftGroupId files = addFiles();

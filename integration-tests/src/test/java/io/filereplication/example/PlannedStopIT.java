@@ -42,6 +42,7 @@ import org.apache.ratis.util.PeerProxyMap;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -103,6 +104,7 @@ class PlannedStopIT {
 
     /** Ratis holds this lock while it waits for a disk. */
     @Test
+    @Tag("slow")
     void aLeaderWhoseServerHangsStillClosesItsFiles() throws Exception {
         try (Closer closer = new Closer("nodes")) {
             FileReplicationNode leader = awaitLeader(startNodes(closer), FileReplicationNode::server);
@@ -162,6 +164,7 @@ class PlannedStopIT {
     }
 
     @Test
+    @Tag("slow")
     void theLeaderOfAnApplicationsGroupHandsOverOnlyIfItsManifestHasStopped() throws Exception {
         RaftGroupMemberId closed;
         try (Closer closer = new Closer("servers")) {

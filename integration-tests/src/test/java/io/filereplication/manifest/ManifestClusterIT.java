@@ -28,6 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -190,6 +191,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
+    @Tag("slow")
     void aNewPeerBeginsWithASnapshot() throws Exception {
         registerUntilPurged(writer(cluster.member(1)), "file-", cluster.running());
         Member fresh = startOutside();
@@ -201,6 +203,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
+    @Tag("slow")
     void aWipedNodeRejoinsUnderANewId() throws Exception {
         Member lost = cluster.followers().get(0);
         Member kept = next(lost);
@@ -216,6 +219,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
 
     /** Without a leader, the writer repeats an entry until its outcome is known. The entry takes effect once. */
     @Test
+    @Tag("slow")
     void registrationsSurviveChangesOfTheLeader() throws Exception {
         Member own = cluster.followers().get(0);
         Writer writer = ((ManifestMember) own)

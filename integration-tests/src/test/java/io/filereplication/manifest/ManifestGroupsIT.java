@@ -17,6 +17,7 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -80,6 +81,7 @@ class ManifestGroupsIT extends ManifestClusterFixture {
     }
 
     @Test
+    @Tag("slow")
     void anOldNodeThatIsSentASnapshotOfTheNewFormatKeepsWhatItHasUntilItsUpgrade() throws Exception {
         build.set(2);
         start(3);

@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -29,6 +30,7 @@ class OnDemandIT {
 
     @Test
     @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
+    @Tag("slow")
     void oneCheckpointOfAFollowerServesTwoMembersAndIsDeletedAfterwards() throws Exception {
         try (SnapshotCluster cluster = start(5)) {
             List<SnapshotMember> away =
@@ -94,6 +96,7 @@ class OnDemandIT {
     }
 
     @Test
+    @Tag("slow")
     void aCheckpointWithAWrongTermAndAFailedInstallationAreRepeated() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
@@ -118,6 +121,7 @@ class OnDemandIT {
     }
 
     @Test
+    @Tag("slow")
     void anInstallationWithAnUnknownOutcomeStopsTheGroupUntilTheNextStart() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
@@ -155,6 +159,7 @@ class OnDemandIT {
     /** The other state machine stands for a former version of the application, which is wrapped. */
     @Test
     @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
+    @Tag("slow")
     void aMemberThatExpectsSnapshotFilesGetsNoCheckpoint() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();

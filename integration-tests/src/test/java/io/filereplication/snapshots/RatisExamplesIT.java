@@ -31,6 +31,7 @@ import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,6 +39,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Ratis's own examples, which have no {@code pause()} and cannot install a snapshot on Ratis alone. */
 @Timeout(value = 300, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class RatisExamplesIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

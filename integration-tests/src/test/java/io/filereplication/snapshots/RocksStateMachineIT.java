@@ -11,6 +11,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The example's store on stock Ratis servers, without the plugin. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 @EnabledOnOs(value = OS.LINUX, architectures = "amd64", disabledReason = "needs the library in RocksDB's jar")
+@Tag("slow")
 class RocksStateMachineIT {
     @TempDir
     Path directory;

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -18,6 +19,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Members go away until they need a snapshot, are killed while they install it, and the leader changes meanwhile. After each round, all members have
  * every acknowledged write and no other one. CONTRIBUTING.md has the command for many rounds.
  */
+@Tag("slow")
 class SnapshotCampaignIT {
     /** The profile {@code snapshots} sets this property, and so selects the long form of the tests. */
     static final String ROUNDS_PROPERTY = "snapshots.rounds";

@@ -14,6 +14,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.server.RaftConfiguration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -49,6 +50,7 @@ class SnapshotDownloadIT {
     /** Without a lease on the log, each snapshot is too old when it is complete. */
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
+    @Tag("slow")
     void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store)
                 .startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
@@ -77,6 +79,7 @@ class SnapshotDownloadIT {
     /** Ratis 3.3.0 itself then waits for ever for the end of the installation. */
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void theLeaderChangesDuringADownload(LogOfNewLeader kind) throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
@@ -111,6 +114,7 @@ class SnapshotDownloadIT {
 
     /** The new configuration needs the member that downloads, and the leader is not one of its peers. */
     @Test
+    @Tag("slow")
     void theLeaderIsRemovedDuringADownload() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -157,6 +161,7 @@ class SnapshotDownloadIT {
 
     /** In Ratis 3.3.0, a state machine whose download throws is never asked again. */
     @Test
+    @Tag("slow")
     void aDownloadThatTheDiskRefusesSaysSoAndGoesOnLater() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -177,6 +182,7 @@ class SnapshotDownloadIT {
     }
 
     @Test
+    @Tag("slow")
     void aGroupThatIsRemovedDuringADownloadLeavesNothingAndCanBeAddedAgain() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -205,6 +211,7 @@ class SnapshotDownloadIT {
 
     /** The members that have the snapshot go away in the middle of the download, one after the other. */
     @Test
+    @Tag("slow")
     void continuesWhenTheSourcesRestart() throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {

@@ -14,6 +14,7 @@ import org.apache.ratis.protocol.Message;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.CodeInjectionForTesting;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Logs beside a snapshot with which Ratis or a library on top of it was seen to get stuck or to lose writes. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class SnapshotLogIT {
     @TempDir
     Path directory;

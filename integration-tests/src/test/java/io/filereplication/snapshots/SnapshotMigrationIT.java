@@ -12,12 +12,14 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.rpc.RpcFactory;
 import org.apache.ratis.rpc.RpcType;
 import org.apache.ratis.util.FileUtils;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Enables and disables snapshot shipping as docs/snapshots.md says, in a running cluster that has its own RPC type. */
 @Timeout(value = 480, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class SnapshotMigrationIT {
     /** An application's own RPC type. */
     public static final class OwnGrpc implements RpcType {

@@ -14,6 +14,7 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -44,6 +45,7 @@ class SnapshotsIT {
 
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
+    @Tag("slow")
     void aNewMemberJoinsWhileWritesGoOn(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
@@ -58,6 +60,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("slow")
     void aNewMemberNeedsNoSnapshotIfTheLogIsWhole() throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.skipsSnapshots = true)) {
@@ -72,6 +75,7 @@ class SnapshotsIT {
 
     @ParameterizedTest
     @EnumSource(names = {"ROCKS", "SQLITE"})
+    @Tag("slow")
     void readersSeeTheOldStateUntilTheNewOneIsComplete(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
@@ -90,6 +94,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("slow")
     void aListenerInstallsASnapshot() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<SnapshotMember> voters = cluster.members();
@@ -116,6 +121,7 @@ class SnapshotsIT {
     /** A rolling upgrade: nobody gets a snapshot from members with the other setting, and nobody is damaged. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @Tag("slow")
     void membersWithDifferentSettingsHeal(boolean othersShip) throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.ships = othersShip)) {
@@ -138,6 +144,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("slow")
     void severalGroupsInstallAtTheSameTime() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<RaftGroupId> groups = List.of(cluster.id(), cluster.addGroup(), cluster.addGroup());
@@ -163,6 +170,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("slow")
     void shipsOverMutualTls() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         try (SnapshotCluster cluster = new SnapshotCluster(directory)

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -158,6 +159,7 @@ class PermissionsTest {
     }
 
     @Test
+    @Tag("root")
     void filesOfAnotherUserAreRefusedWithTheChown() throws Exception {
         assumeThat(isRoot).as("only root can give files away").isTrue();
         Path secret = write("foreign/secret");

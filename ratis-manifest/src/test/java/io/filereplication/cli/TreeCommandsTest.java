@@ -26,6 +26,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -270,6 +271,7 @@ class TreeCommandsTest {
     }
 
     @Test
+    @Tag("slow")
     void aLargeTreeIsRegisteredInPlace() throws Exception {
         int files = 10_000;
         for (int i = 0; i < files; i++) {
@@ -370,6 +372,7 @@ class TreeCommandsTest {
     }
 
     @Test
+    @Tag("slow")
     void aBackupOnAnotherDiskCopiesOnlyNewFiles() throws Exception {
         assumeThat(Files.isWritable(OTHER_DISK)
                         && !Files.getFileStore(OTHER_DISK).equals(Files.getFileStore(home)))

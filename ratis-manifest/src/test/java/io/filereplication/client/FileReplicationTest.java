@@ -49,6 +49,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -243,6 +244,7 @@ final class FileReplicationTest {
     }
 
     @Test
+    @Tag("slow")
     void aPutEndsHoweverManyOthersWaitForFiles() throws Exception {
         for (int i = 0; i < 20_000; i++) {
             var unused = node.files.awaitLocal(FilePath.of("waited/for-" + i), Duration.ofDays(1));

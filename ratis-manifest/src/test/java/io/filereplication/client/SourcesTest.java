@@ -30,6 +30,7 @@ import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -208,6 +209,7 @@ final class SourcesTest {
     }
 
     @Test
+    @Tag("slow")
     void theMaximumOfPartsIsConcatenatedAndTheRecipeIsCollected() throws Exception {
         node.storage.place(SOURCE, ROWS.getBytes(UTF_8));
         List<FileEntry> parts = Collections.nCopies(FileChange.MAX_PARTS, register(SOURCE));

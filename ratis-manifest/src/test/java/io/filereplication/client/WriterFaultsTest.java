@@ -28,6 +28,7 @@ import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -36,6 +37,7 @@ import org.junit.jupiter.api.Timeout;
  * pending operations or timers remain.
  */
 @Timeout(120)
+@Tag("slow")
 final class WriterFaultsTest {
     private static final int SEEDS = Integer.getInteger("writer.seeds", 60);
     private static final int STEPS = 60;

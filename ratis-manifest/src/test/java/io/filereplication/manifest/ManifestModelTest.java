@@ -21,12 +21,14 @@ import java.util.TreeMap;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Compares the manifest with a plain sorted map, for random logs. Two nodes apply the same log. One of them also takes
  * snapshots, restarts, replays the log and installs snapshots. Both must end up equal to the map.
  */
+@Tag("slow")
 class ManifestModelTest {
     private static final int SEEDS = 500;
     private static final List<FilePath> PATHS =

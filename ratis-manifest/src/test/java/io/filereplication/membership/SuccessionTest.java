@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -217,6 +218,7 @@ final class SuccessionTest {
     }
 
     @Test
+    @Tag("slow")
     void theLeadershipComesToRestInEveryNetwork() {
         start(5);
         for (int network = 0; network < 60; network++) {

@@ -39,10 +39,12 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A node's settings protect its Raft log from errors of Ratis 3.3.0. The test plays the leaders, and the node follows them. */
+@Tag("slow")
 class FollowerLogTest {
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
     /** Terms that the node cannot reach by its own elections. */

@@ -30,6 +30,7 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -37,6 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Counts the threads of the plugin in a server with many groups. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class IdleGroupsTest {
     private static final int GROUPS = 12;
     /** Timers, the check of the secrets, and a few workers for the periodic checks of all groups. */

@@ -62,6 +62,7 @@ import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -70,6 +71,7 @@ import org.junit.jupiter.api.io.TempDir;
  * another server, which has only the first entry. The test plays the earlier leaders, in terms that the servers cannot reach by
  * their own elections. The state machine belongs to an application.
  */
+@Tag("slow")
 class InstalledSnapshotFixTest {
     private static final long FIRST_TERM = 1_000;
     private static final long SECOND_TERM = 2_000;

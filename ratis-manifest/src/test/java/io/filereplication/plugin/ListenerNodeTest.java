@@ -25,6 +25,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -106,6 +107,7 @@ class ListenerNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void nothingWaitsForAListenerThatIsDownAndItKeepsItsIdOnANewDisk() throws Exception {
         RaftPeer l1 = listener(voter("l1"));
         try (FileReplicationNode joined = start(settings(l1, "l1").setJoining(true))) {

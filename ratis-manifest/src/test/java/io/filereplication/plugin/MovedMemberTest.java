@@ -17,11 +17,13 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The Raft configuration keeps the old addresses of a member that has moved. Only the settings have the new ones. */
+@Tag("slow")
 class MovedMemberTest {
     private final RaftGroupId group = RaftGroupId.randomId();
 

@@ -30,6 +30,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -168,6 +169,7 @@ class RolledBackNodeTest {
     /** Only n1 and n3 have b. With n3's vote, n2 would lead without it. */
     @ParameterizedTest
     @ValueSource(strings = {"segments", "raft-meta", "directory", "directory and record"})
+    @Tag("slow")
     void aNodeWithADamagedDirectoryNeitherGrantsNorGetsVotesUntilItHasCaughtUp(String damage) throws Exception {
         stop(2);
         copyThird();
@@ -215,6 +217,7 @@ class RolledBackNodeTest {
 
     /** The leader still believes that n3 has all entries. */
     @Test
+    @Tag("slow")
     void aDamagedNodeCatchesUpWithARunningGroupAndVotesAgain() throws Exception {
         copyThird();
         put(3, "b");
@@ -230,6 +233,7 @@ class RolledBackNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void theMembersNoticeAMachineThatWasRolledBackPastItsLastStart() throws Exception {
         copyThird();
         put(3, "b");
@@ -282,6 +286,7 @@ class RolledBackNodeTest {
 
     /** n2 has not seen n3's last start, so nobody can tell in time. */
     @Test
+    @Tag("slow")
     void membersReportLogsThatHaveDiverged() throws Exception {
         await().atMost(LIMIT).until(() -> nodes.get(2).group().manifest().session(NodeId.of("n3")) != null);
         stop(2);

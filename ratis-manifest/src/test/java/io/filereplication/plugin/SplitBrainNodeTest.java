@@ -39,6 +39,7 @@ import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -213,6 +214,7 @@ class SplitBrainNodeTest {
 
     /** Two of three nodes lose their disks and bootstrap again while the third is down. */
     @Test
+    @Tag("slow")
     void twoHistoriesNeverMixAndEachSideNamesTheOther() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);
@@ -276,6 +278,7 @@ class SplitBrainNodeTest {
 
     /** Ratis's client adopts the members that any server names, and then never finds the leader again. */
     @Test
+    @Tag("slow")
     void aMemberOfAnotherHistoryCanBeRemoved() throws Exception {
         List<RaftPeer> others = List.of(peers.get(0), peer("n4"));
         start(settings(2, others)
@@ -295,6 +298,7 @@ class SplitBrainNodeTest {
 
     /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
     @Test
+    @Tag("slow")
     void aNodeThatNeverGotALogEntryHasLostNothing() throws Exception {
         FileReplicationNode first = start(1, peers, Duration.ZERO);
         put(start(2, peers, Duration.ZERO), "old");
@@ -315,6 +319,7 @@ class SplitBrainNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void aNodeThatLostItsRaftDirectoryDoesNotVoteAgainUnderItsId() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);
@@ -361,6 +366,7 @@ class SplitBrainNodeTest {
 
     /** n2 lacks even the record of its log, and times out. n3 knows of n1's group. Both have empty logs, and would elect each other. */
     @Test
+    @Tag("slow")
     void aNodeThatWaitsIsNotElectedByOneThatDoesNot() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);

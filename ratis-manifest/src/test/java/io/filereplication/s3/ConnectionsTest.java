@@ -16,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -41,6 +42,7 @@ class ConnectionsTest extends WithEndpoint {
     }
 
     @Test
+    @Tag("slow")
     void moreStalledUploadsThanWorkersDelayNobody() throws Exception {
         List<Call.Wire> stalled = new ArrayList<>();
         try {
@@ -375,6 +377,7 @@ class ConnectionsTest extends WithEndpoint {
     }
 
     @Test
+    @Tag("slow")
     void unfinishedRequestsTakeNothingFromListingsAndDeletes() throws Exception {
         for (int i = 0; i < 100; i++) {
             s3.write("sales/" + i, "");
@@ -441,6 +444,7 @@ class ConnectionsTest extends WithEndpoint {
     }
 
     @Test
+    @Tag("slow")
     void aClientHasTimeToReadWhatTheSocketsHaveBuffered() throws Exception {
         restart(builder -> builder.setLimits(Duration.ofMillis(10), 30, 100));
         int bytes = 24 << 20;

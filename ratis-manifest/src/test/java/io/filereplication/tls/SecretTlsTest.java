@@ -58,6 +58,7 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.OpenSsl;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -161,6 +162,7 @@ class SecretTlsTest {
     }
 
     @Test
+    @Tag("slow")
     void theProbeNamesWhatDiffersFromAServerWithTls() throws Exception {
         startServer(parameters(tls(secrets("a", "b"), false)));
 
@@ -172,6 +174,7 @@ class SecretTlsTest {
     }
 
     @Test
+    @Tag("slow")
     void theProbeNamesAServerWithoutTlsAndNothingElse() throws Exception {
         Parameters own = parameters(tls(secrets("a"), false));
         assertThat(probe(own)).as("nobody listens").isEmpty();

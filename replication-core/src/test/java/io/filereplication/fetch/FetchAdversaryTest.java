@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * An attacker changes the packets of a file with three chunks: acknowledgement with the first chunk, second chunk, third chunk, trailer. No
  * wrong byte is ever stored, and the next honest fetch succeeds.
  */
+@Tag("slow")
 class FetchAdversaryTest extends AttackFixture {
     /** Checks that the fetch fails with {@code reason}. The attack is counted as {@code kind}, or not at all if {@code kind} is null. */
     private void assertEnds(

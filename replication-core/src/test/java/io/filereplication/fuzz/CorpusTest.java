@@ -8,11 +8,13 @@ import java.nio.file.Path;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Runs the fuzz targets with their committed inputs. */
+@Tag("slow")
 class CorpusTest {
     static Stream<String> targets() {
         return FuzzTargets.all().keySet().stream();

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * change of names on the disk. Readers must see only registered contents, in the order of registration. At the end, the disk must match the
  * manifest.
  */
+@Tag("slow")
 class PullRaceEnumerationTest {
     private static final byte[] FIRST = content("first");
     private static final byte[] SECOND = content("second");

@@ -11,6 +11,7 @@ import java.util.concurrent.Future;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.FieldSource;
  *
  * <p>A registration that fails unnoticed cannot occur in this module; its tests are beside the client.
  */
+@Tag("slow")
 final class CheckersBiteTest {
     private static final int SEEDS = 400;
     private static final int KERNELS = 2;

@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Members behind links relay a large file. All times are virtual. CONTRIBUTING.md has the command for more seeds. */
+@Tag("slow")
 final class FailingRelaysTest {
     @BeforeAll
     static void hearErrors() {

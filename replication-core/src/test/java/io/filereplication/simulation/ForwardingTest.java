@@ -27,11 +27,13 @@ import java.util.function.IntPredicate;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Node 1 gets a put from a client whose link is as fast as those of the members. {@link Checks} watches as in every simulation. */
+@Tag("slow")
 final class ForwardingTest {
     private static final long SECOND = 1_000_000_000L;
     private static final int CHUNK = PrefixDigests.CHUNK_BYTES;

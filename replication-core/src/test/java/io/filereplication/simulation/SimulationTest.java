@@ -3,6 +3,7 @@ package io.filereplication.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Several nodes under every fault that we know of, from one seed each; what must be true is asked at every step. */
@@ -23,6 +24,7 @@ final class SimulationTest {
     }
 
     @Test
+    @Tag("slow")
     void everyClusterComesToRestWithExactlyTheRegisteredFiles() {
         SeedRange.Result result = new SeedRange(1, SEEDS, () -> Variant.NONE).run(KERNELS);
         System.out.println(result.table());
@@ -33,6 +35,7 @@ final class SimulationTest {
     }
 
     @Test
+    @Tag("slow")
     void movesAndCopiesLoseNoFileAndShareNoInode() {
         SeedRange.Result result = new SeedRange(FIRST_WITH_MOVES, SEEDS_WITH_MOVES, () -> Variant.MOVES).run(KERNELS);
 

@@ -32,6 +32,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.zip.CRC32C;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Format of the journal, torn records, and the replacement of an old journal by a new one. */
@@ -279,6 +280,7 @@ final class JournalTest {
 
     /** The old journal is deleted after the new one is durable. */
     @Test
+    @Tag("slow")
     void aNewJournalTakesThePlaceOfALongOne() throws Exception {
         Journal journal = open();
         String first = journalName();

@@ -23,6 +23,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -31,6 +32,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * A second crash follows at each later step. After each crash, every path has the file that the journal lists, no deleted file is back, and
  * no promised or foreign file is lost.
  */
+@Tag("slow")
 final class SwitchCrashTest {
     /** Number of consecutive crashes. */
     private static final int CRASHES = 2;

@@ -31,6 +31,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -242,6 +243,7 @@ class DirectoryCommandsTest {
 
     /** Long paths and attributes fill a change with few files. A directory in the way of the last file interrupts the move. */
     @Test
+    @Tag("slow")
     void neitherDirectoryOfAHalfDoneMoveHasItsMarker() throws IOException {
         Path deep = Files.createDirectories(work.resolve(("d".repeat(249) + "/").repeat(12)));
         for (int i = 0; i < 300; i++) {
