@@ -22,7 +22,6 @@ import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
-import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.status.MemberTransport;
@@ -111,7 +110,7 @@ final class OneNodesFiles {
         local = Store.open(storage, host, maxPuts);
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));
         PullerConfig config =
-                new PullerConfigBuilder().selfNodeId(SELF).filter(filter).build();
+                PullerConfig.defaults().selfNodeId(SELF).filter(filter).build();
         writer = new Writer(SELF, UUID.randomUUID(), log.manifest, log, time, WriterSettings.defaults());
         puller = new Puller(
                 config,

@@ -37,6 +37,8 @@ final class ApiSignatures {
 
     static final Set<String> MORE_TYPES = Set.of(
             "io/filereplication/wire/ClusterSecrets",
+            "io/filereplication/pull/PullerConfig",
+            "io/filereplication/fetch/FetchConfig",
             "io/filereplication/client/InMemoryFileReplication",
             "io/filereplication/s3/S3Endpoint");
     private static final Pattern TYPE = Pattern.compile("L(io/filereplication/(?!manifest/proto/)[^;<]+)");

@@ -9,7 +9,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.client.WriterSettings;
 import io.filereplication.pull.PullTimings;
-import io.filereplication.pull.PullerConfigBuilder;
+import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
 import io.filereplication.store.TrashLimits;
@@ -44,7 +44,7 @@ class ReplicationSettingsTest {
         assertThat(settings.pull().of(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE))
                 .usingRecursiveComparison()
                 .ignoringFields("group")
-                .isEqualTo(new PullerConfigBuilder().selfNodeId(SELF).build());
+                .isEqualTo(PullerConfig.defaults().selfNodeId(SELF).build());
         assertThat(settings.serve()).isEqualTo(ServeConfig.defaults());
         assertThat(settings.incoming()).isEqualTo(settings.outgoing());
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());

@@ -58,14 +58,14 @@ final class OneNode implements AutoCloseable {
         this(settings -> settings);
     }
 
-    OneNode(UnaryOperator<PullerConfigBuilder> settings) {
+    OneNode(UnaryOperator<PullerConfig.Builder> settings) {
         this(settings, new MemoryDisk());
     }
 
-    OneNode(UnaryOperator<PullerConfigBuilder> settings, MemoryDisk disk) {
+    OneNode(UnaryOperator<PullerConfig.Builder> settings, MemoryDisk disk) {
         files = new WatchedStore(disk, manifest, Wanted.by(this::puller), scheduler, this::wallClock);
         PullerConfig config =
-                settings.apply(new PullerConfigBuilder().selfNodeId(SELF)).build();
+                settings.apply(PullerConfig.defaults().selfNodeId(SELF)).build();
         puller = new Puller(
                 config,
                 manifest,
@@ -85,14 +85,14 @@ final class OneNode implements AutoCloseable {
     }
 
     /** Ends this process. The next one has the same disk and has applied the same log entries. */
-    OneNode restarted(UnaryOperator<PullerConfigBuilder> settings) {
+    OneNode restarted(UnaryOperator<PullerConfig.Builder> settings) {
         OneNode next = beforeReplay(settings);
         next.manifest.install(manifest.appliedIndex(), manifest.all());
         return next;
     }
 
     /** Ends this process. The next one has the same disk and has applied no log entry yet. */
-    OneNode beforeReplay(UnaryOperator<PullerConfigBuilder> settings) {
+    OneNode beforeReplay(UnaryOperator<PullerConfig.Builder> settings) {
         close();
         OneNode next = new OneNode(settings, files.disk.kill());
         next.begunMillis = wallClock().toEpochMilli();

@@ -108,7 +108,7 @@ class PullerThreadsTest {
     private final StuckFetcher fetcher = new StuckFetcher();
     private final CountDownLatch ready = new CountDownLatch(1);
     private final Puller puller = new Puller(
-            new PullerConfigBuilder().selfNodeId(SELF).build(),
+            PullerConfig.defaults().selfNodeId(SELF).build(),
             manifest,
             files(manifest),
             onlyA(fetcher),
@@ -175,7 +175,7 @@ class PullerThreadsTest {
             }
         };
         try (Puller other = new Puller(
-                new PullerConfigBuilder().selfNodeId(SELF).build(), news, files(news), onlyA(slow), host(events))) {
+                PullerConfig.defaults().selfNodeId(SELF).build(), news, files(news), onlyA(slow), host(events))) {
             news.listener(other);
             other.start();
             caughtUp.await();
@@ -216,7 +216,7 @@ class PullerThreadsTest {
             }
         };
         try (Puller busy = new Puller(
-                new PullerConfigBuilder().selfNodeId(SELF).workers(batches).build(),
+                PullerConfig.defaults().selfNodeId(SELF).workers(batches).build(),
                 news,
                 store.files(),
                 onlyA(inStep),
@@ -259,7 +259,7 @@ class PullerThreadsTest {
                 1);
         try (files;
                 Puller busy = new Puller(
-                        new PullerConfigBuilder()
+                        PullerConfig.defaults()
                                 .selfNodeId(SELF)
                                 .initialBackoff(Duration.ofMillis(1))
                                 .build(),

@@ -7,7 +7,7 @@ import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
 import io.filereplication.pull.PullProbe;
-import io.filereplication.pull.PullerConfigBuilder;
+import io.filereplication.pull.PullerConfig;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -33,7 +33,7 @@ final class BrokenManifest {
             }
 
             @Override
-            public PullerConfigBuilder config(PullerConfigBuilder config) {
+            public PullerConfig.Builder config(PullerConfig.Builder config) {
                 return config.catchUpInterval(Duration.ofDays(1));
             }
         };

@@ -6,7 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.pull.Puller;
-import io.filereplication.pull.PullerConfigBuilder;
+import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.BandwidthLimits;
@@ -85,7 +85,7 @@ final class BrokenOperations {
     static Variant ignoresTheFilter() {
         return new Variant() {
             @Override
-            public PullerConfigBuilder config(PullerConfigBuilder config) {
+            public PullerConfig.Builder config(PullerConfig.Builder config) {
                 return config.filter(ReplicationFilter.ALL);
             }
         };

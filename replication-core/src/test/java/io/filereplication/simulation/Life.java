@@ -25,7 +25,6 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
-import io.filereplication.pull.PullerConfigBuilder;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.AnswerChannel;
@@ -126,7 +125,7 @@ final class Life {
         this.process = node.process();
         this.isSmall = world.variant().hasSmallLimits();
         this.config = world.variant()
-                .config((isSmall ? settings() : new PullerConfigBuilder())
+                .config((isSmall ? settings() : PullerConfig.defaults())
                         .filter((path, attributes) -> node.wants(path)))
                 .selfNodeId(node.id())
                 .build();
@@ -142,8 +141,8 @@ final class Life {
     }
 
     /** Small bounds and short pauses, so that every one of them is met. */
-    private static PullerConfigBuilder settings() {
-        return new PullerConfigBuilder()
+    private static PullerConfig.Builder settings() {
+        return PullerConfig.defaults()
                 .workers(2)
                 .queueSize(4)
                 .waitingSize(3)

@@ -5,7 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.pull.PullerConfigBuilder;
+import io.filereplication.pull.PullerConfig;
 import io.filereplication.store.PendingFile;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -81,7 +81,7 @@ final class Spread {
     record Outcome(double put, double everywhere, double catchUp, double originCopies, List<String> violations) {}
 
     private final Plan plan;
-    private final UnaryOperator<PullerConfigBuilder> settings;
+    private final UnaryOperator<PullerConfig.Builder> settings;
     private final Kernel kernel;
     private final World world;
     private final Links links;
@@ -95,7 +95,7 @@ final class Spread {
     private double catchUp = Double.NaN;
     private double originCopies = Double.NaN;
 
-    private Spread(Plan plan, UnaryOperator<PullerConfigBuilder> settings, CarrierPool pool, Trace trace) {
+    private Spread(Plan plan, UnaryOperator<PullerConfig.Builder> settings, CarrierPool pool, Trace trace) {
         SplittableRandom random = new SplittableRandom(plan.seed());
         this.plan = plan;
         this.settings = settings;
@@ -116,7 +116,7 @@ final class Spread {
         }
 
         @Override
-        public PullerConfigBuilder config(PullerConfigBuilder config) {
+        public PullerConfig.Builder config(PullerConfig.Builder config) {
             return settings.apply(config);
         }
 
@@ -149,7 +149,7 @@ final class Spread {
     }
 
     /** A run in which {@code settings} changes the defaults of all nodes. */
-    static Outcome run(Plan plan, UnaryOperator<PullerConfigBuilder> settings, CarrierPool pool, Trace trace) {
+    static Outcome run(Plan plan, UnaryOperator<PullerConfig.Builder> settings, CarrierPool pool, Trace trace) {
         Spread spread = new Spread(plan, settings, pool, trace);
         try (Rotation rotation = spread.world.rotation()) {
             spread.kernel.run(spread::run);

@@ -8,7 +8,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.pull.Puller;
-import io.filereplication.pull.PullerConfigBuilder;
+import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.StoreHost.Wanted;
@@ -38,7 +38,7 @@ interface Variant {
         }
     };
 
-    default PullerConfigBuilder config(PullerConfigBuilder config) {
+    default PullerConfig.Builder config(PullerConfig.Builder config) {
         return config;
     }
 
