@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.pull.PullNumber;
@@ -64,7 +65,7 @@ class StalledReaderIT {
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataStreamTransport transport = new DataStreamTransport(
-                        "test", group, id -> behindProxy, TestCluster.properties(), new Parameters())) {
+                        "test", group, id -> behindProxy, TestCluster.properties(), new Parameters(), FetchConfig.defaults())) {
                     for (int i = 0; i < REQUESTS; i++) {
                         List<WantedRange> whole = List.of(WantedRange.of(large, 0, Protocol.MAX_RESPONSE_BYTES));
                         answers.add(transport.send(

@@ -1,11 +1,12 @@
 package io.filereplication.plugin;
 
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+import static java.util.concurrent.TimeUnit.SECONDS;
+
 import io.filereplication.PrefixDigests;
-import io.filereplication.fetch.FetchConfig;
-import java.time.Duration;
+import io.filereplication.plugin.FileReplicationConfigKeys.Fetch;
 import java.util.Objects;
 import java.util.OptionalLong;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.apache.ratis.conf.RaftProperties;
@@ -20,14 +21,20 @@ import org.jspecify.annotations.Nullable;
  * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the value.
  */
 final class EffectiveValue {
-    private static final Duration MAX_INTERVAL = Duration.ofDays(3_650);
-
     private EffectiveValue() {}
 
     static int number(RaftProperties properties, String key, int defaultValue, int min, int max, Consumer<String> log) {
         int value = parsed(properties, key, "a number", () -> properties.getInt(key, defaultValue));
         if (value < min || value > max) {
             throw new IllegalArgumentException(key + " is " + value + ", allowed are " + min + " to " + max);
+        }
+        return logged(key, value, defaultValue, log);
+    }
+
+    static double share(RaftProperties properties, String key, double defaultValue, Consumer<String> log) {
+        double value = parsed(properties, key, "a number such as 0.8", () -> properties.getDouble(key, defaultValue));
+        if (!(value > 0 && value <= 1)) {
+            throw new IllegalArgumentException(key + " is " + value + ", it must be above 0 and at most 1");
         }
         return logged(key, value, defaultValue, log);
     }
@@ -52,14 +59,13 @@ final class EffectiveValue {
         return logged(key, value, defaultValue, log);
     }
 
-    /** Reads the time between two runs of a task. */
-    static TimeDuration interval(
-            RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
-        TimeDuration value = time(properties, key, defaultValue, log);
-        long nanos = value.toLong(TimeUnit.NANOSECONDS);
-        if (nanos == 0 || nanos > MAX_INTERVAL.toNanos()) {
-            throw new IllegalArgumentException(
-                    key + " is " + value + ", it must be above zero and at most " + MAX_INTERVAL.toDays() + " days");
+    /** Reads a duration from {@code min} to {@code max}, such as {@code 30s}. */
+    static TimeDuration time(
+            RaftProperties properties, String key, TimeDuration preset, String min, String max, Consumer<String> log) {
+        TimeDuration value = time(properties, key, preset, log);
+        long nanos = value.toLong(NANOSECONDS);
+        if (nanos < TimeDuration.parse(min, NANOSECONDS) || nanos > TimeDuration.parse(max, NANOSECONDS)) {
+            throw new IllegalArgumentException(key + " is " + value + ", allowed are " + min + " to " + max);
         }
         return value;
     }
@@ -100,8 +106,8 @@ final class EffectiveValue {
 
     /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
     static OptionalLong bandwidth(RaftProperties properties, String key, Consumer<String> log) {
-        long seconds = FetchConfig.defaults().progressTimeout().toSeconds();
-        String tooSmall = "but a limit must let 1 MiB through within " + seconds + " s";
+        long seconds = Fetch.progressTimeout(properties, line -> {}).toLong(SECONDS);
+        String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
         return optionalSize(properties, key, "unlimited", PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
     }
 

@@ -25,11 +25,10 @@ import org.apache.ratis.util.TimeDuration;
  * <ul>
  *   <li>{@code bandwidth.in.per-peer} is at most {@code bandwidth.in}.
  *   <li>{@code bandwidth.out.per-peer} is at most {@code bandwidth.out}.
- *   <li>Each bandwidth lets a chunk of 1 MiB through within 60 s. A fetch fails after this time without progress.
+ *   <li>Each bandwidth lets a chunk of 1 MiB through within {@code fetch.progress.timeout}.
+ *   <li>A timeout of a fetch that you set is at most the next one, in the order connect, response, progress.
  *   <li>{@code raft.server.log.appender.buffer.byte-limit} is at least 64 KiB, so that a log entry of the manifest fits.
  * </ul>
- *
- * <p>Each setting is a decision that an operator can make. Timeouts, queue sizes and retries are fixed, and only tests change them.
  */
 public interface FileReplicationConfigKeys {
     String PREFIX = "file.replication";
@@ -99,6 +98,92 @@ public interface FileReplicationConfigKeys {
         static void setUnavailableBlocksReadiness(RaftProperties properties, boolean value) {
             setBoolean(properties::setBoolean, UNAVAILABLE_BLOCKS_READINESS_KEY, value);
         }
+
+        /** Small files that may wait for a worker, and also large files. A catch-up scan finds those that do not fit. From 1 to 1048576. */
+        String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
+
+        int QUEUE_SIZE_DEFAULT = 1_024;
+
+        static int queueSize(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.number(properties, QUEUE_SIZE_KEY, QUEUE_SIZE_DEFAULT, 1, 1 << 20, log);
+        }
+
+        static void setQueueSize(RaftProperties properties, int value) {
+            setInt(properties::setInt, QUEUE_SIZE_KEY, value);
+        }
+
+        /** Attempts until a pull counts as failed. It is then retried with pauses of 30 s to 10 min. From 1 to 1000. */
+        String ATTEMPTS_KEY = PREFIX + ".attempts";
+
+        int ATTEMPTS_DEFAULT = 3;
+
+        static int attempts(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.number(properties, ATTEMPTS_KEY, ATTEMPTS_DEFAULT, 1, 1_000, log);
+        }
+
+        static void setAttempts(RaftProperties properties, int value) {
+            setInt(properties::setInt, ATTEMPTS_KEY, value);
+        }
+
+        /** The pause after the first attempt. It doubles with each attempt, with jitter, up to 30 s. From 10ms to 30s. */
+        String INITIAL_BACKOFF_KEY = PREFIX + ".initial.backoff";
+
+        TimeDuration INITIAL_BACKOFF_DEFAULT = TimeDuration.valueOf(500, TimeUnit.MILLISECONDS);
+
+        static TimeDuration initialBackoff(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.time(properties, INITIAL_BACKOFF_KEY, INITIAL_BACKOFF_DEFAULT, "10ms", "30s", log);
+        }
+
+        static void setInitialBackoff(RaftProperties properties, TimeDuration value) {
+            setTimeDuration(properties::setTimeDuration, INITIAL_BACKOFF_KEY, value);
+        }
+    }
+
+    /** The timeouts of requests for files and snapshots. */
+    interface Fetch {
+        String PREFIX = FileReplicationConfigKeys.PREFIX + ".fetch";
+
+        /** Timeout for connecting to a peer. From 100ms to 30s, and at most the response timeout. */
+        String CONNECT_TIMEOUT_KEY = PREFIX + ".connect.timeout";
+
+        TimeDuration CONNECT_TIMEOUT_DEFAULT = TimeDuration.valueOf(10, TimeUnit.SECONDS);
+
+        static TimeDuration connectTimeout(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.time(properties, CONNECT_TIMEOUT_KEY, CONNECT_TIMEOUT_DEFAULT, "100ms", "30s", log);
+        }
+
+        static void setConnectTimeout(RaftProperties properties, TimeDuration value) {
+            setTimeDuration(properties::setTimeDuration, CONNECT_TIMEOUT_KEY, value);
+        }
+
+        /**
+         * Timeout for a peer's first response, including the time to connect. On a fast link, a connected peer that stays silent is given up
+         * after a fifth of this time, or 3 s if that is longer. From 2s to 10min, and at most the progress timeout.
+         */
+        String RESPONSE_TIMEOUT_KEY = PREFIX + ".response.timeout";
+
+        TimeDuration RESPONSE_TIMEOUT_DEFAULT = TimeDuration.valueOf(15, TimeUnit.SECONDS);
+
+        static TimeDuration responseTimeout(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.time(properties, RESPONSE_TIMEOUT_KEY, RESPONSE_TIMEOUT_DEFAULT, "2s", "10min", log);
+        }
+
+        static void setResponseTimeout(RaftProperties properties, TimeDuration value) {
+            setTimeDuration(properties::setTimeDuration, RESPONSE_TIMEOUT_KEY, value);
+        }
+
+        /** A fetch fails after this time without new bytes, and a put stops waiting for a member that makes no progress. From 3s to 1h. */
+        String PROGRESS_TIMEOUT_KEY = PREFIX + ".progress.timeout";
+
+        TimeDuration PROGRESS_TIMEOUT_DEFAULT = TimeDuration.valueOf(60, TimeUnit.SECONDS);
+
+        static TimeDuration progressTimeout(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.time(properties, PROGRESS_TIMEOUT_KEY, PROGRESS_TIMEOUT_DEFAULT, "3s", "1h", log);
+        }
+
+        static void setProgressTimeout(RaftProperties properties, TimeDuration value) {
+            setTimeDuration(properties::setTimeDuration, PROGRESS_TIMEOUT_KEY, value);
+        }
     }
 
     interface CatchUp {
@@ -110,11 +195,24 @@ public interface FileReplicationConfigKeys {
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(10, TimeUnit.MINUTES);
 
         static TimeDuration interval(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.interval(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
+            return EffectiveValue.time(properties, INTERVAL_KEY, INTERVAL_DEFAULT, "1ns", "3650day", log);
         }
 
         static void setInterval(RaftProperties properties, TimeDuration value) {
             setTimeDuration(properties::setTimeDuration, INTERVAL_KEY, value);
+        }
+
+        /** A scan pauses while the queue of pulls is filled above this share. Above 0 and at most 1. */
+        String HIGH_WATER_KEY = PREFIX + ".high-water";
+
+        double HIGH_WATER_DEFAULT = 0.8;
+
+        static double highWater(RaftProperties properties, Consumer<String> log) {
+            return EffectiveValue.share(properties, HIGH_WATER_KEY, HIGH_WATER_DEFAULT, log);
+        }
+
+        static void setHighWater(RaftProperties properties, double value) {
+            properties.setDouble(HIGH_WATER_KEY, value);
         }
     }
 
@@ -127,7 +225,7 @@ public interface FileReplicationConfigKeys {
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(7, TimeUnit.DAYS);
 
         static TimeDuration interval(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.interval(properties, INTERVAL_KEY, INTERVAL_DEFAULT, log);
+            return EffectiveValue.time(properties, INTERVAL_KEY, INTERVAL_DEFAULT, "1ns", "3650day", log);
         }
 
         static void setInterval(RaftProperties properties, TimeDuration value) {

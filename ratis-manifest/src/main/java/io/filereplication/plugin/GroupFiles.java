@@ -101,11 +101,11 @@ final class GroupFiles {
         RaftMembership members = raft.members();
         Credentials credentials = new Credentials(node.secrets(), node.clusterName(), context.id(), self);
         health = new PeerHealth(context.scheduler());
-        FetchConfig fetching = FetchConfig.defaults();
+        FetchConfig fetching = node.settings().fetch();
         fetcher = context.own(new AuthenticatedFetcher(
                 credentials,
                 new DataStreamTransport(
-                        context.name(), settings.group(), members, node.properties(), node.parameters()),
+                        context.name(), settings.group(), members, node.properties(), node.parameters(), fetching),
                 fetching,
                 node.incoming(),
                 health,

@@ -138,11 +138,12 @@ abstract class GroupTransfer implements SnapshotShipping.State {
             Credentials credentials =
                     new Credentials(node.secrets(), node.clusterName(), channelOf, self).ofSnapshots();
             SnapshotStore store = closer.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
+            RaftGroupId channelId = RaftGroupId.valueOf(channel.value());
+            FetchConfig fetching = node.settings().fetch();
             AuthenticatedFetcher fetcher = closer.add(new AuthenticatedFetcher(
                     credentials,
-                    new DataStreamTransport(
-                            name, RaftGroupId.valueOf(channel.value()), members, node.properties(), node.parameters()),
-                    FetchConfig.defaults(),
+                    new DataStreamTransport(name, channelId, members, node.properties(), node.parameters(), fetching),
+                    fetching,
                     node.incoming(),
                     new PeerHealth(scheduler),
                     scheduler,

@@ -4,8 +4,10 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.client.WriterSettings;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.plugin.FileReplicationConfigKeys.Bandwidth;
 import io.filereplication.plugin.FileReplicationConfigKeys.CatchUp;
+import io.filereplication.plugin.FileReplicationConfigKeys.Fetch;
 import io.filereplication.plugin.FileReplicationConfigKeys.Pull;
 import io.filereplication.plugin.FileReplicationConfigKeys.Put;
 import io.filereplication.plugin.FileReplicationConfigKeys.Scrub;
@@ -16,6 +18,8 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.TrashLimits;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -31,6 +35,7 @@ import org.apache.ratis.util.TimeDuration;
  */
 record ReplicationSettings(
         PullOfGroup pull,
+        FetchConfig fetch,
         ServeConfig serve,
         Limits incoming,
         Limits outgoing,
@@ -52,8 +57,10 @@ record ReplicationSettings(
     static ReplicationSettings read(NodeId self, RaftProperties properties, Consumer<String> log) {
         // Read only to log it with the other settings. The code that starts a server uses its value.
         var unused = FileReplicationConfigKeys.insecureNetwork(properties, log);
+        FetchConfig fetch = readFetch(properties, log);
         return new ReplicationSettings(
-                readPull(self, properties, log),
+                readPull(self, fetch, properties, log),
+                fetch,
                 ServeConfig.of(Serve.transfers(properties, log)),
                 limits(
                         Bandwidth.IN_KEY,
@@ -70,14 +77,44 @@ record ReplicationSettings(
                 new TrashLimits(duration(Trash.time(properties, log)), Trash.size(properties, log)));
     }
 
-    private static PullOfGroup readPull(NodeId self, RaftProperties properties, Consumer<String> log) {
-        boolean blocks = Pull.unavailableBlocksReadiness(properties, log);
-        int workers = Pull.workers(properties, log);
-        Duration catchUp = duration(CatchUp.interval(properties, log));
-        Duration scrub = duration(Scrub.interval(properties, log));
-        long scrubRate = Scrub.rate(properties, log).getSize();
-        return (group, filter, timings) ->
-                new PullerConfig(self, group, timings, filter, workers, blocks, catchUp, scrub, scrubRate);
+    private static PullOfGroup readPull(NodeId self, FetchConfig fetch, RaftProperties from, Consumer<String> log) {
+        PullerConfig.Builder builder = PullerConfig.defaults()
+                .selfNodeId(self)
+                .unavailableBlocksReadiness(Pull.unavailableBlocksReadiness(from, log))
+                .workers(Pull.workers(from, log))
+                .queueSize(Pull.queueSize(from, log))
+                .attempts(Pull.attempts(from, log))
+                .initialBackoff(duration(Pull.initialBackoff(from, log)))
+                .progressTimeout(fetch.progressTimeout())
+                .catchUpInterval(duration(CatchUp.interval(from, log)))
+                .catchUpHighWater(CatchUp.highWater(from, log))
+                .scrubInterval(duration(Scrub.interval(from, log)))
+                .scrubBytesPerSecond(Scrub.rate(from, log).getSize());
+        return (group, filter, timings) -> {
+            synchronized (builder) {
+                return builder.group(group).filter(filter).timings(timings).build();
+            }
+        };
+    }
+
+    private static FetchConfig readFetch(RaftProperties properties, Consumer<String> log) {
+        TimeDuration connect = Fetch.connectTimeout(properties, log);
+        TimeDuration response = Fetch.responseTimeout(properties, log);
+        TimeDuration progress = Fetch.progressTimeout(properties, log);
+        requireWithin(properties, Fetch.CONNECT_TIMEOUT_KEY, connect, Fetch.RESPONSE_TIMEOUT_KEY, response);
+        requireWithin(properties, Fetch.RESPONSE_TIMEOUT_KEY, response, Fetch.PROGRESS_TIMEOUT_KEY, progress);
+        FetchConfig usual = FetchConfig.defaults();
+        // Otherwise the idle timeout would end a longer wait for a response as early as before.
+        Duration idle = Collections.max(List.of(usual.silenceLimit(), duration(response).dividedBy(5)));
+        return new FetchConfig(duration(connect), duration(response), idle, duration(progress), usual.sessionAge());
+    }
+
+    /** Rejects a timeout that is set but has no effect, because one that includes it is shorter. */
+    private static void requireWithin(
+            RaftProperties properties, String key, TimeDuration value, String outerKey, TimeDuration outer) {
+        if (properties.get(key) != null && duration(value).compareTo(duration(outer)) > 0) {
+            throw new IllegalArgumentException(key + " is " + value + ", which is more than " + outerKey + ", " + outer);
+        }
     }
 
     private static Limits limits(String nodeKey, OptionalLong node, String peerKey, OptionalLong eachPeer) {

@@ -1,6 +1,7 @@
 package io.filereplication.stream;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
@@ -36,10 +37,6 @@ import org.jspecify.annotations.Nullable;
  * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters.
  */
 public final class DataStreamTransport implements PeerTransport {
-    /** The bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it gets the upper one. */
-    private static final Duration MIN_SILENCE = Duration.ofSeconds(3);
-
-    private static final Duration MAX_SILENCE = Duration.ofSeconds(15);
     /**
      * Ratis 3.3.0 reconnects in the background on event loops that all connections of the JVM share, and waits there
      * for a connect on another loop. That wait can deadlock these loops. With background reconnects disabled, the next
@@ -53,6 +50,7 @@ public final class DataStreamTransport implements PeerTransport {
     private final AddressBook book;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
+    private final FetchConfig timeouts;
     private final Map<Route, DataStreamConnection> connections = new HashMap<>();
     private boolean closed;
 
@@ -62,13 +60,16 @@ public final class DataStreamTransport implements PeerTransport {
      * @param name prefix of thread names and log lines
      * @param properties the server's properties. They are copied, and Ratis's idle timeout is replaced
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
+     * @param timeouts has the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it gets the upper one
      */
     public DataStreamTransport(
             String name,
             RaftGroupId group,
             DataStreamAddresses addresses,
             RaftProperties properties,
-            @Nullable Parameters parameters) {
+            @Nullable Parameters parameters,
+            FetchConfig timeouts) {
+        this.timeouts = timeouts;
         this.name = name;
         this.group = group;
         this.addresses = addresses;
@@ -77,7 +78,7 @@ public final class DataStreamTransport implements PeerTransport {
         this.parameters = parameters;
         RaftConfigKeys.DataStream.setType(this.properties, SupportedDataStreamType.NETTY);
         RaftClientConfigKeys.DataStream.setRequestTimeout(
-                this.properties, TimeDuration.valueOf(MAX_SILENCE.toSeconds(), TimeUnit.SECONDS));
+                this.properties, TimeDuration.valueOf(timeouts.acknowledgementTimeout().toMillis(), TimeUnit.MILLISECONDS));
         NettyConfigKeys.DataStream.Client.setReconnectPolicy(this.properties, NO_RECONNECTS);
     }
 
@@ -126,7 +127,7 @@ public final class DataStreamTransport implements PeerTransport {
                 }
                 takeDeparted(outdated);
                 SilenceLimit silence =
-                        known == null ? new SilenceLimit(MIN_SILENCE, MAX_SILENCE) : known.silenceLimit();
+                        known == null ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout()) : known.silenceLimit();
                 DataStreamConnection fresh =
                         new DataStreamConnection(name, target, lane, group, properties, parameters, silence);
                 connections.put(route, fresh);

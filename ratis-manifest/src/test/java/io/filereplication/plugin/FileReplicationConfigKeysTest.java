@@ -24,8 +24,10 @@ class FileReplicationConfigKeysTest {
     private static final Map<Class<?>, Object> OTHERS = Map.of(
             int.class,
             77,
+            double.class,
+            0.77,
             TimeDuration.class,
-            TimeDuration.valueOf(77, TimeUnit.SECONDS),
+            TimeDuration.valueOf(17, TimeUnit.SECONDS),
             SizeInBytes.class,
             SizeInBytes.valueOf("77KB"));
 

@@ -8,6 +8,7 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.client.WriterSettings;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.pull.PullTimings;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
@@ -45,6 +46,7 @@ class ReplicationSettingsTest {
                 .usingRecursiveComparison()
                 .ignoringFields("group")
                 .isEqualTo(PullerConfig.defaults().selfNodeId(SELF).build());
+        assertThat(settings.fetch()).isEqualTo(FetchConfig.defaults());
         assertThat(settings.serve()).isEqualTo(ServeConfig.defaults());
         assertThat(settings.incoming()).isEqualTo(settings.outgoing());
         assertThat(settings.incoming().node()).isEqualTo(OptionalLong.empty());
@@ -57,6 +59,9 @@ class ReplicationSettingsTest {
     @CsvSource({
         "file.replication.bandwidth.in.per-peer, 2000000, file.replication.bandwidth.in, 1000000",
         "file.replication.bandwidth.out.per-peer, 2000000, file.replication.bandwidth.out, 1000000",
+        "file.replication.fetch.connect.timeout, 20s, file.replication.fetch.response.timeout, 19s",
+        "file.replication.fetch.response.timeout, 2min, file.replication.fetch.progress.timeout, 90s",
+        "file.replication.bandwidth.in, 100000, file.replication.fetch.progress.timeout, 10",
     })
     void rejectsValuesThatContradictEachOtherAndNamesBoth(String key, String value, String otherKey, String other) {
         RaftProperties properties = new RaftProperties();
@@ -108,6 +113,44 @@ class ReplicationSettingsTest {
         var unused = read(properties);
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "1, 1, 10, 0.01, 100, 2000, 3000, 3000",
+        "1048576, 1000, 30000, 1, 30000, 600000, 120000, 3600000",
+    })
+    void thePullerAndTheFetcherGetEachValueOfTheStatedRanges(
+            int queue, int attempts, long backoff, double highWater, long connect, long response, long idle, long progress) {
+        RaftProperties properties = new RaftProperties();
+        properties.setInt("file.replication.pull.queue.size", queue);
+        properties.setInt("file.replication.pull.attempts", attempts);
+        properties.set("file.replication.pull.initial.backoff", backoff + "ms");
+        properties.setDouble("file.replication.catch-up.high-water", highWater);
+        properties.set("file.replication.fetch.connect.timeout", connect + "ms");
+        properties.set("file.replication.fetch.response.timeout", response + "ms");
+        properties.set("file.replication.fetch.progress.timeout", progress + "ms");
+
+        ReplicationSettings settings = read(properties);
+
+        PullerConfig pull = settings.pull().of(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE);
+        assertThat(pull.queueSize()).isEqualTo(queue);
+        assertThat(pull.attempts()).isEqualTo(attempts);
+        assertThat(pull.initialBackoff()).hasMillis(backoff);
+        assertThat(pull.catchUpHighWater()).isEqualTo(highWater);
+        assertThat(pull.progressTimeout()).hasMillis(progress);
+        assertThat(settings.fetch().connectTimeout()).hasMillis(connect);
+        assertThat(settings.fetch().acknowledgementTimeout()).hasMillis(response);
+        assertThat(settings.fetch().silenceLimit()).hasMillis(idle);
+        assertThat(settings.fetch().progressTimeout()).hasMillis(progress);
+    }
+
+    @Test
+    void aTimeoutCanBeShortenedWithoutThoseThatItIncludes() {
+        RaftProperties properties = new RaftProperties();
+        properties.set("file.replication.fetch.progress.timeout", "5s");
+
+        assertThat(read(properties).fetch().progressTimeout()).hasSeconds(5);
+    }
+
     @Test
     void logEntriesFitIntoWhatTheServerTakes() {
         RaftProperties properties = new RaftProperties();
@@ -149,6 +192,8 @@ class ReplicationSettingsTest {
                 other = Boolean.toString(!yes);
             } else if (preset instanceof Integer number) {
                 other = Integer.toString(number - 1);
+            } else if (preset instanceof Double share) {
+                other = Double.toString(share / 2);
             } else if (preset instanceof TimeDuration time) {
                 other = time.add(-1, time.getUnit()).toString();
             } else {
@@ -165,6 +210,20 @@ class ReplicationSettingsTest {
         "file.replication.pull.workers, 0",
         "file.replication.pull.workers, 5000",
         "file.replication.pull.unavailable.blocks.readiness, yes",
+        "file.replication.pull.queue.size, 0",
+        "file.replication.pull.queue.size, 1048577",
+        "file.replication.pull.attempts, 0",
+        "file.replication.pull.attempts, 1001",
+        "file.replication.pull.initial.backoff, 9ms",
+        "file.replication.pull.initial.backoff, 31s",
+        "file.replication.fetch.connect.timeout, 99ms",
+        "file.replication.fetch.response.timeout, 1999ms",
+        "file.replication.fetch.progress.timeout, 2999ms",
+        "file.replication.fetch.progress.timeout, 61min",
+        "file.replication.catch-up.high-water, 0",
+        "file.replication.catch-up.high-water, 80",
+        "file.replication.catch-up.high-water, 80%",
+        "file.replication.catch-up.high-water, NaN",
         "file.replication.scrub.interval, 0s",
         "file.replication.scrub.interval, 3651day",
         "file.replication.catch-up.interval, 0s",

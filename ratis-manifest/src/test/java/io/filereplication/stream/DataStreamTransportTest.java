@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
@@ -172,6 +173,25 @@ class DataStreamTransportTest {
     }
 
     @Test
+    void aLongerIdleTimeoutLetsAResponseStaySilent() throws Exception {
+        CountDownLatch goOn = new CountDownLatch(1);
+        server((request, stream) -> {
+            awaitQuietly(goOn);
+            return 0;
+        });
+        Duration minute = Duration.ofMinutes(1);
+        FetchConfig patient = new FetchConfig(CONNECT, minute, minute, minute, minute);
+
+        try (DataStreamTransport transport =
+                        new DataStreamTransport("test", groupId, id -> peer, properties, new Parameters(), patient);
+                PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(response.next(FetchConfig.defaults().silenceLimit().plusMillis(500))).isNull();
+        } finally {
+            goOn.countDown();
+        }
+    }
+
+    @Test
     void connectsAgainAfterThePeerWasNotThere() throws Exception {
         DataStreamTransport transport = transport();
         try (PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
@@ -333,7 +353,7 @@ class DataStreamTransportTest {
         NodeId next = NodeId.of("next");
         Map<NodeId, RaftPeer> members = new ConcurrentHashMap<>(Map.of(PEER, peer));
         DataStreamTransport transport =
-                new DataStreamTransport("test", groupId, members::get, properties, new Parameters());
+                new DataStreamTransport("test", groupId, members::get, properties, new Parameters(), FetchConfig.defaults());
         open.add(transport);
         transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT).close();
         transport.send(PEER, Lane.BULK, bytes("?"), CONNECT).close();
@@ -360,7 +380,7 @@ class DataStreamTransportTest {
 
     private DataStreamTransport transport() {
         DataStreamTransport transport = new DataStreamTransport(
-                "test", groupId, id -> id.equals(PEER) ? peer : null, properties, new Parameters());
+                "test", groupId, id -> id.equals(PEER) ? peer : null, properties, new Parameters(), FetchConfig.defaults());
         open.add(transport);
         return transport;
     }
