@@ -220,7 +220,7 @@ public final class Main {
         all.setCaseInsensitiveEnumValuesAllowed(true);
         // '@name' is a file name, not a file with more arguments.
         all.setExpandAtFiles(false);
-        all.registerConverter(java.time.Duration.class, Arguments::duration);
+        all.registerConverter(java.time.Duration.class, text -> Arguments.duration(text, streams.err()));
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {
             CommandLine command = e.getCommandLine();

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.FileReplicationConfigKeys.parseSize;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
@@ -13,6 +14,8 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Reads a setting and logs the effective value as Ratis does: {@code key = value (default)}. Does not use Ratis's
@@ -21,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the value.
  */
 final class EffectiveValue {
+    private static final Logger LOG = LoggerFactory.getLogger(EffectiveValue.class);
+
     private EffectiveValue() {}
 
     static int number(RaftProperties properties, String key, int defaultValue, int min, int max, Consumer<String> log) {
@@ -56,6 +61,9 @@ final class EffectiveValue {
         if (value.isNegative()) {
             throw new IllegalArgumentException(key + " is " + value + ", it must not be negative");
         }
+        if (value.getDuration() > 0 && String.valueOf(properties.getTrimmed(key)).matches("\\d+")) {
+            LOG.warn("{} has no unit, so it means {}: add a unit, such as s, min or day", key, value);
+        }
         return logged(key, value, defaultValue, log);
     }
 
@@ -78,8 +86,8 @@ final class EffectiveValue {
             long minBytes,
             String tooSmall,
             Consumer<String> log) {
-        SizeInBytes value = parsed(
-                properties, key, "a size such as 500KB or 20MB", () -> properties.getSizeInBytes(key, defaultValue));
+        String text = Objects.requireNonNullElse(properties.getTrimmed(key), defaultValue.getInput());
+        SizeInBytes value = parsed(properties, key, "a size such as 500KB or 20MB", () -> parseSize(text));
         if (value.getSize() < minBytes) {
             throw new IllegalArgumentException(
                     key + " is " + value.getSize() + " bytes, " + tooSmall + ": set it to at least " + minBytes);
@@ -106,7 +114,8 @@ final class EffectiveValue {
 
     /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
     static OptionalLong bandwidth(RaftProperties properties, String key, Consumer<String> log) {
-        long seconds = Fetch.progressTimeout(properties, line -> {}).toLong(SECONDS);
+        TimeDuration timeout = properties.getTimeDuration(Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, SECONDS);
+        long seconds = Math.max(1, timeout.toLong(SECONDS));
         String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
         return optionalSize(properties, key, "unlimited", PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
     }

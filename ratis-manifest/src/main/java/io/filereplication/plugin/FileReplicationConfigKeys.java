@@ -11,6 +11,8 @@ import io.filereplication.store.TrashLimits;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
@@ -44,6 +46,23 @@ public interface FileReplicationConfigKeys {
 
     static void setInsecureNetwork(RaftProperties properties, boolean value) {
         setBoolean(properties::setBoolean, INSECURE_NETWORK_KEY, value);
+    }
+
+    /**
+     * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are powers of 1,024. Three
+     * decimals are an {@link IllegalArgumentException} like any other text, because they could be thousands.
+     */
+    static SizeInBytes parseSize(String text) {
+        Matcher size = Pattern.compile("(?i)(\\d+)(\\.\\d\\d?)?\\h*([kmgtpe])i?b?").matcher(text.strip());
+        if (text.chars().noneMatch(Character::isDigit)) {
+            throw new IllegalArgumentException("'" + text + "' has no digits");
+        }
+        SizeInBytes whole = SizeInBytes.valueOf(size.matches() ? size.group(1) + size.group(3) + "B" : text);
+        if (!size.matches() || size.group(2) == null) {
+            return whole;
+        }
+        long unit = SizeInBytes.valueOf("1" + size.group(3)).getSize();
+        return SizeInBytes.valueOf(whole.getSize() + (long) (Double.parseDouble(size.group(2)) * unit));
     }
 
     interface Put {

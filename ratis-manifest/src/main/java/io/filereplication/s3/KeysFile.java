@@ -54,6 +54,8 @@ final class KeysFile {
     private static final Pattern COMMENT = Pattern.compile("\\s[#;]");
     /** Characters of patterns, comments and other syntaxes. A directory may have them, but a list with them is a mistake. */
     private static final Pattern NO_BUCKET = Pattern.compile("[*?#;\"'\\[\\]]");
+    /** No-break spaces and the like, which come with a copy from a web page. */
+    private static final Pattern INVISIBLE = Pattern.compile("[\\p{Z}\\p{Cf}&&[^ \\ufeff]]");
 
     private final Path path;
     private volatile Map<String, AccessKey> keys;
@@ -68,6 +70,7 @@ final class KeysFile {
         this.path = path;
         this.text = read(path);
         this.previous = text;
+        warnOfInvisible(text);
         this.keys = parse(text, path.toString());
     }
 
@@ -85,6 +88,7 @@ final class KeysFile {
             String now = read(path);
             if (!now.equals(previous)) {
                 previous = now;
+                warnOfInvisible(now);
                 return;
             }
             if (!now.equals(text)) {
@@ -104,6 +108,21 @@ final class KeysFile {
                 LOG.warn("{}", sentence);
             }
             problem = shown;
+        }
+    }
+
+    /** The characters stay, because a client may have the same ones in its secret. */
+    private void warnOfInvisible(String content) {
+        int number = 0;
+        for (String line : content.lines().toList()) {
+            number++;
+            if (INVISIBLE.matcher(COMMENT.split(" " + line.strip(), 2)[0]).find()) {
+                LOG.warn(
+                        "Line {} of {} has a no-break space or another invisible character, which counts as a part of the"
+                                + " name or the value: type the line again",
+                        number,
+                        path);
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.InstanceOfAssertFactories.STRING;
@@ -14,6 +15,8 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
 import io.filereplication.store.TrashLimits;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
@@ -151,6 +154,35 @@ class ReplicationSettingsTest {
         assertThat(read(properties).fetch().progressTimeout()).hasSeconds(5);
     }
 
+    @ParameterizedTest
+    @CsvSource({"50GiB, 51200", "50.0 GiB, 51200", "50gib, 51200", "50Gi, 51200", "50GB, 51200", "50g, 51200", "1.25GiB, 1280", "1048576 B, 1"})
+    void aSizeIsReadAsItIsPrinted(String text, long mebibytes) {
+        RaftProperties properties = new RaftProperties();
+        properties.set("file.replication.trash.size", text);
+
+        assertThat(FileReplicationConfigKeys.Trash.size(properties, line -> {})).hasValue(mebibytes << 20);
+    }
+
+    @Test
+    void aDurationWithoutAUnitKeepsItsMeaningWithOneWarning() {
+        RaftProperties properties = new RaftProperties();
+        properties.set("file.replication.trash.time", "0");
+        properties.set("file.replication.scrub.interval", "1day");
+        properties.set("file.replication.fetch.progress.timeout", "90");
+        ByteArrayOutputStream log = new ByteArrayOutputStream();
+        PrintStream standardError = System.err;
+        System.setErr(new PrintStream(log, true, UTF_8));
+        try {
+            assertThat(read(properties).fetch().progressTimeout()).hasSeconds(90);
+        } finally {
+            System.setErr(standardError);
+        }
+
+        assertThat(log.toString(UTF_8))
+                .containsOnlyOnce("has no unit")
+                .contains("progress.timeout has no unit, so it means 90s");
+    }
+
     @Test
     void logEntriesFitIntoWhatTheServerTakes() {
         RaftProperties properties = new RaftProperties();
@@ -232,6 +264,11 @@ class ReplicationSettingsTest {
         "file.replication.trash.time, long",
         "file.replication.trash.time, -1h",
         "file.replication.trash.size, 10%",
+        "file.replication.trash.size, ''",
+        "file.replication.trash.size, B",
+        "file.replication.trash.size, '1,5GiB'",
+        "file.replication.trash.size, 1.500GB",
+        "file.replication.trash.size, 8EiB",
         "file.replication.trash.size, 10",
         "file.replication.trash.size, -1GB",
         "file.replication.serve.transfers, 0",

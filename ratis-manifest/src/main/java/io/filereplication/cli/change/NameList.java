@@ -2,6 +2,7 @@ package io.filereplication.cli.change;
 
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
@@ -11,12 +12,13 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.regex.Pattern;
 
 /**
  * Reads a list of names, one at a time. The names are lines, or end with NUL as {@code find -print0} writes them.
  *
  * <p>The beginning of the list decides which separator applies. So a line break in a NUL-separated list is a part of a name, and never
- * makes two names of one.
+ * makes two names of one. Quotes and spaces are a part of a name too, so the first lines that have them around a name get a warning.
  */
 public final class NameList {
     /** Linux's limit for the path of a file, twice: {@code change} lists a source and a path together. */
@@ -25,15 +27,25 @@ public final class NameList {
     public static final long MAX_NAMES = 50_000_000;
 
     private static final int BUFFER_BYTES = 64 << 10;
+    private static final int MAX_WARNINGS = 10;
+    /** At either end of a line, or of a side of {@code SOURCE=PATH}. */
+    private static final Pattern PADDED =
+            Pattern.compile("(?:^|=)[%1$s]|[%1$s](?:=|$)".formatted(SettingText.QUOTES + SettingText.BLANKS));
 
+    private final String list;
+    private final Streams streams;
     private final Names names;
     private final InvalidNames invalid;
     private final byte[] name = new byte[MAX_NAME_BYTES];
     private int length;
     private long number = 1;
     private boolean hasLines = true;
+    private byte previous;
+    private int warnings;
 
-    private NameList(Names names, InvalidNames invalid) {
+    private NameList(String list, Streams streams, Names names, InvalidNames invalid) {
+        this.list = list;
+        this.streams = streams;
         this.names = names;
         this.invalid = invalid;
     }
@@ -62,12 +74,12 @@ public final class NameList {
     public static void each(String list, Streams streams, Names names, InvalidNames invalid)
             throws CommandFailure, IOException {
         if (list.equals(Operation.STANDARD_INPUT)) {
-            new NameList(names, invalid).read(streams.in());
+            new NameList("the standard input", streams, names, invalid).read(streams.in());
             return;
         }
         Operation.requireFile(Path.of(list));
         try (InputStream bytes = Files.newInputStream(Path.of(list))) {
-            new NameList(names, invalid).read(bytes);
+            new NameList(list, streams, names, invalid).read(bytes);
         }
     }
 
@@ -79,7 +91,10 @@ public final class NameList {
         }
         for (; filled > 0; filled = bytes.readNBytes(buffer, 0, buffer.length)) {
             for (int i = 0; i < filled; i++) {
-                take(buffer[i]);
+                if (!hasLines || previous != '\r' || buffer[i] != '\n') {
+                    take(buffer[i]);
+                }
+                previous = buffer[i];
             }
         }
         if (length > 0) {
@@ -111,6 +126,11 @@ public final class NameList {
         String text = new String(name, 0, length, StandardCharsets.UTF_8);
         // Editors of Windows begin a file with a byte order mark.
         text = number == 1 && text.startsWith("\uFEFF") ? text.substring(1) : text;
+        if (hasLines && warnings < MAX_WARNINGS && PADDED.matcher(text).find()) {
+            String warning = "Warning: line " + number + " of " + list + ", <" + text + ">, has quotes or spaces that"
+                    + " count as a part of a name: remove them, or separate the names by NUL if they are meant";
+            streams.err().println(++warnings < MAX_WARNINGS ? warning : warning + ". Further lines are not checked");
+        }
         if (text.indexOf('\uFFFD') >= 0 && !isUtf8()) {
             invalid.accept(text);
         } else if (!text.isEmpty()) {

@@ -2,7 +2,9 @@ package io.filereplication.cli.console;
 
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
@@ -11,7 +13,6 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 import picocli.CommandLine.TypeConversionException;
 
@@ -101,8 +102,11 @@ public final class Arguments {
         }
     }
 
-    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds. */
-    public static Duration duration(String text) {
+    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds, with a warning. */
+    public static Duration duration(String text, PrintStream warnings) {
+        if (text.strip().matches("0*[1-9]\\d*")) {
+            warnings.println("Warning: the duration '" + text + "' has no unit, so it means seconds: add s, m, h or d");
+        }
         try {
             TimeDuration duration = TimeDuration.valueOf(text.strip(), TimeUnit.SECONDS);
             if (!duration.isNegative()) {
@@ -114,10 +118,10 @@ public final class Arguments {
         throw new TypeConversionException("'" + text + "' is not a duration: write 500ms, 30s, 5m, 2h or 1d");
     }
 
-    /** Parses a size such as {@code 20MB}, with Ratis's units. */
+    /** Parses a size such as {@code 20MB} or {@code 1.5GiB}. */
     static long bytes(String text) {
         try {
-            return SizeInBytes.valueOf(text.strip()).getSize();
+            return FileReplicationConfigKeys.parseSize(text).getSize();
         } catch (IllegalArgumentException e) {
             throw new TypeConversionException("'" + text + "' is not a size: write 500KB, 20MB or 1GB");
         }

@@ -4,7 +4,6 @@ import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
@@ -24,10 +23,10 @@ final class KnownSettings {
     private static final String DEFAULT_SUFFIX = "_DEFAULT";
     private static final String REPLICATION = FileReplicationConfigKeys.PREFIX + ".";
     private static final String RATIS = "raft.";
-    /** Maps each key to true if its value is a boolean. */
-    private static final Map<String, Boolean> OF_REPLICATION = keys(FileReplicationConfigKeys.class);
+    /** Maps each key to its default, or to an empty string if it has none. */
+    private static final Map<String, Object> OF_REPLICATION = keys(FileReplicationConfigKeys.class);
 
-    private static final Map<String, Boolean> OF_RATIS = keys(
+    private static final Map<String, Object> OF_RATIS = keys(
             RaftConfigKeys.class,
             RaftServerConfigKeys.class,
             RaftClientConfigKeys.class,
@@ -49,14 +48,14 @@ final class KnownSettings {
         return key.startsWith(RATIS) && !OF_RATIS.containsKey(key);
     }
 
-    /** Returns true if {@code key} is a boolean setting of Ratis. */
-    static boolean isFlagOfRatis(String key) {
-        return OF_RATIS.getOrDefault(key, false);
+    /** Returns true if {@code key} belongs to file replication. */
+    static boolean isOfReplication(String key) {
+        return OF_REPLICATION.containsKey(key);
     }
 
-    /** Returns true if {@code key} is a boolean setting of file replication. */
-    static boolean isFlagOfReplication(String key) {
-        return OF_REPLICATION.getOrDefault(key, false);
+    /** Returns the default of a setting of Ratis or of file replication, which shows its type. Otherwise returns an empty string. */
+    static Object preset(String key) {
+        return OF_REPLICATION.getOrDefault(key, OF_RATIS.getOrDefault(key, ""));
     }
 
     /** Returns a hint for the unknown {@code key}: similar keys, or the likely mistake. */
@@ -76,29 +75,26 @@ final class KnownSettings {
                 + RATIS + "*";
     }
 
-    private static Map<String, Boolean> keys(Class<?>... owners) {
-        Map<String, Boolean> keys = new TreeMap<>();
+    private static Map<String, Object> keys(Class<?>... owners) {
+        Map<String, Object> keys = new TreeMap<>();
         for (Class<?> owner : owners) {
             add(owner, keys);
         }
         return keys;
     }
 
-    /**
-     * Adds the keys of {@code owner} and of the classes inside it. The type of a key is that of its {@code _DEFAULT}
-     * constant.
-     */
-    private static void add(Class<?> owner, Map<String, Boolean> keys) {
+    /** Adds the keys of {@code owner} and of the classes inside it. */
+    private static void add(Class<?> owner, Map<String, Object> keys) {
         try {
-            Set<String> flags = new TreeSet<>();
+            Map<String, Object> presets = new TreeMap<>();
             for (Field field : owner.getDeclaredFields()) {
-                if (field.getType() == boolean.class && field.getName().endsWith(DEFAULT_SUFFIX)) {
-                    flags.add(field.getName().replace(DEFAULT_SUFFIX, KEY_SUFFIX));
+                if (field.getName().endsWith(DEFAULT_SUFFIX) && field.get(null) != null) {
+                    presets.put(field.getName().replace(DEFAULT_SUFFIX, KEY_SUFFIX), field.get(null));
                 }
             }
             for (Field field : owner.getDeclaredFields()) {
                 if (field.getType() == String.class && field.getName().endsWith(KEY_SUFFIX)) {
-                    keys.put((String) field.get(null), flags.contains(field.getName()));
+                    keys.put((String) field.get(null), presets.getOrDefault(field.getName(), ""));
                 }
             }
         } catch (IllegalAccessException e) {

@@ -15,15 +15,17 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
-import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.regex.Pattern;
+import org.apache.ratis.util.TimeDuration;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@link
- * NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts, and the log has a warning.
+ * NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts. The log names each line that may not
+ * mean what its author meant.
  */
 public final class NodeProperties {
     /** The default name of the file in a node's directory. */
@@ -31,6 +33,11 @@ public final class NodeProperties {
 
     private static final Logger LOG = LoggerFactory.getLogger(NodeProperties.class);
     private static final String BYTE_ORDER_MARK = "\ufeff";
+    private static final Pattern COMMENT_LINE = Pattern.compile("^[ \t\f]*+[#!]");
+    /** An odd number of backslashes at the end of a line. */
+    private static final Pattern CONTINUED = Pattern.compile("(?<!\\\\)(?:\\\\\\\\)*+\\\\\\z");
+    /** The beginning of a comment in other formats. {@code Disk #1} has none. */
+    private static final Pattern COMMENT = Pattern.compile("(?:^|\\h)#(?!\\d)|#\\h|\\h//|\\h;");
 
     private static final int MAX_BYTES = 1 << 20;
 
@@ -55,18 +62,20 @@ public final class NodeProperties {
                         "The settings file " + file
                                 + " has more than 1 MiB, which is the limit: shorten it, or name another");
             }
-            StringJoiner peers = new StringJoiner("\n");
-            new Properties() {
-                private static final long serialVersionUID = 1L;
-
-                /** The loader calls this for each line. A plain map would forget all lines of a key but the last. */
-                @Override
-                public synchronized Object put(Object key, Object value) {
-                    add(values, key.toString(), value.toString().strip(), file.toString(), warnings, peers);
-                    return value;
+            List<String> lines = text(bytes).lines().toList();
+            for (int next = 0; next < lines.size(); ) {
+                String where = "line " + (next + 1) + " of " + file;
+                StringBuilder entry = new StringBuilder(lines.get(next++));
+                boolean isComment = COMMENT_LINE.matcher(entry).find();
+                while (!isComment && next < lines.size() && CONTINUED.matcher(lines.get(next - 1)).find()) {
+                    entry.append('\n').append(lines.get(next++));
                 }
-            }.load(new StringReader(text(bytes)));
-            return withPeers(values, peers);
+                // Properties knows no line numbers, and would forget all lines of a key but the last.
+                Properties one = new Properties();
+                one.load(new StringReader(entry + "\n"));
+                one.forEach((key, value) -> add(values, key.toString(), value.toString().strip(), where, warnings));
+            }
+            return values;
         } catch (NoSuchFileException e) {
             throw new CommandFailure(ExitCode.USAGE, "There is no settings file " + file + ": name another", e);
         } catch (CharacterCodingException e) {
@@ -81,36 +90,37 @@ public final class NodeProperties {
     /** Reads settings of the form {@code KEY=VALUE}. {@code option} is the option that they come from. */
     public static Map<String, String> of(String option, List<String> settings) throws CommandFailure {
         Map<String, String> values = new TreeMap<>();
-        StringJoiner peers = new StringJoiner("\n");
         for (String setting : settings) {
             int sign = setting.indexOf('=');
             if (sign < 1) {
                 throw new CommandFailure(ExitCode.USAGE, option + " is '" + setting + "': write KEY=VALUE");
             }
-            add(values, setting.substring(0, sign), setting.substring(sign + 1), option, LOG::warn, peers);
+            add(values, setting.substring(0, sign), setting.substring(sign + 1), option, LOG::warn);
         }
-        return withPeers(values, peers);
-    }
-
-    private static Map<String, String> withPeers(Map<String, String> values, StringJoiner peers) {
-        values.replace(NodeKeys.PEERS, peers.toString());
         return values;
     }
 
     private static void add(
-            Map<String, String> values,
-            String typedKey,
-            String value,
-            String where,
-            Consumer<String> warnings,
-            StringJoiner peers) {
+            Map<String, String> values, String typedKey, String value, String where, Consumer<String> warnings) {
         String key = SettingText.trimmed(typedKey);
-        String before = values.put(key, value);
+        String plain = SettingText.plain(value);
+        boolean hasComment = COMMENT.matcher(key.equals(NodeKeys.PEERS) ? value.replace(';', ',') : value).find();
+        // The warning shows no part of the value, because a comment may have a password.
+        if (hasComment && KnownSettings.has(key) && plain.equals(SettingText.trimmed(value))) {
+            warnings.accept(key + " in " + where + " seems to end with a comment, which counts as a part of the value:"
+                    + " move it to a line of its own. If the node has run with this value, rename the path in the same"
+                    + " way while the node is stopped, and never change the name of a group or a cluster");
+        }
+        if (KnownSettings.preset(key) instanceof TimeDuration preset && plain.matches("0*+\\d{1,18}")) {
+            TimeDuration meant = TimeDuration.valueOf(plain, preset.getUnit());
+            warnings.accept(key + " in " + where + " has no unit, so it means " + meant + ": add s, min or day");
+            value = KnownSettings.isOfReplication(key) ? meant.toString() : value; // the plugin would warn again
+        }
         if (key.equals(NodeKeys.PEERS)) {
-            peers.add(value);
-        } else if (before != null) {
-            warnings.accept(key + " is set more than once in " + where + ": only the last value '" + value
-                    + "' counts, so delete the others");
+            values.merge(key, value, (before, more) -> before + "\n" + more);
+        } else if (values.put(key, value) != null) {
+            warnings.accept(key + " is set more than once: only the last value '" + value + "' in " + where
+                    + " counts, so delete the others");
         }
     }
 

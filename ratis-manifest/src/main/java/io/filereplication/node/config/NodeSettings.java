@@ -34,6 +34,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -191,12 +192,13 @@ public record NodeSettings(
         if (KnownSettings.isIgnored(key)) {
             warnings.accept("Ratis has no setting " + key + " and ignores it: check its name");
         }
-        Boolean flag = SettingText.flag(text);
-        if (flag != null && KnownSettings.isFlagOfReplication(key)) {
-            return flag.toString();
+        Object preset = KnownSettings.preset(key);
+        if (!(preset instanceof Boolean)) {
+            return preset instanceof SizeInBytes ? SettingText.size(text) : SettingText.plain(text);
         }
-        if (!KnownSettings.isFlagOfRatis(key)) {
-            return SettingText.plain(text);
+        Boolean flag = SettingText.flag(text);
+        if (KnownSettings.isOfReplication(key)) {
+            return flag == null ? SettingText.plain(text) : flag.toString();
         }
         if (!text.strip().equalsIgnoreCase(String.valueOf(flag))) {
             // The value stays as typed: existing clusters run with Ratis's default, and the intended value could

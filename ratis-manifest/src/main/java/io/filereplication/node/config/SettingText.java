@@ -2,6 +2,7 @@ package io.filereplication.node.config;
 
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -26,9 +27,9 @@ import org.slf4j.LoggerFactory;
  */
 public final class SettingText {
     /** Quotes, also the typographic ones that word processors insert. */
-    static final String QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019";
+    public static final String QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019";
     /** White space and invisible characters, also those that are copied from web pages. */
-    static final String BLANKS = "\\s\\p{Z}\\p{Cf}";
+    public static final String BLANKS = "\\s\\p{Z}\\p{Cf}";
 
     private static final Logger LOG = LoggerFactory.getLogger(SettingText.class);
     private static final Pattern OUTER_BLANKS =
@@ -58,6 +59,15 @@ public final class SettingText {
             return true;
         }
         return NO.contains(word) ? false : null;
+    }
+
+    /** Returns a size in a form that Ratis reads. Any other text stays, for the error of its reader. */
+    static String size(String text) {
+        try {
+            return FileReplicationConfigKeys.parseSize(plain(text)).getInput();
+        } catch (IllegalArgumentException notASize) {
+            return plain(text);
+        }
     }
 
     /**

@@ -6,11 +6,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.CommandFailure;
 import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
+import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class NameListTest {
     private static List<String> names(InputStream list) throws Exception {
@@ -32,6 +36,36 @@ class NameListTest {
     @Test
     void aLineBreakInAListWithNulDoesNotMakeTwoNames() throws Exception {
         assertThat(names("a\nb\0c\0")).containsExactly("a\nb", "c");
+    }
+
+    private static String warnings(String list) throws Exception {
+        ByteArrayOutputStream err = new ByteArrayOutputStream();
+        InputStream in = new ByteArrayInputStream(list.getBytes(StandardCharsets.UTF_8));
+        NameList.each("-", new Streams(in, System.out, new PrintStream(err, true, StandardCharsets.UTF_8), false), name -> {});
+        return err.toString(StandardCharsets.UTF_8);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"a ", " a", "a\t", "a\u00a0", "\"a b\"", "'a'", "\u201ca\u201d", "a=\"b\"", "a= b", "a =b"})
+    void quotesAndSpacesAroundANameStayAndTheirLineIsNamed(String name) throws Exception {
+        for (String end : List.of("\n", "\r\n", "\r")) {
+            String list = "first" + end + end + name + end;
+
+            assertThat(names(list)).containsExactly("first", name);
+            assertThat(warnings(list)).hasLineCount(1).contains("line 3 of the standard input, <" + name + ">");
+        }
+    }
+
+    @Test
+    void ordinaryLinesAndListsWithNulGetNoWarning() throws Exception {
+        assertThat(warnings("\uFEFFa b\nit's\nyear=2026/a=year=2026/b\n")).isEmpty();
+        assertThat(warnings("\"a\"\0b \0")).isEmpty();
+        assertThat(names("a\r\nb\0")).containsExactly("a\r\nb");
+    }
+
+    @Test
+    void theWarningsOfALongListEnd() throws Exception {
+        assertThat(warnings("\"a\"\n".repeat(1_000))).hasLineCount(10).containsOnlyOnce("Further lines");
     }
 
     @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.node.control.CommandFailure;
 import java.io.RandomAccessFile;
+import java.io.StringReader;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -12,6 +13,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
+import java.util.Random;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -79,7 +82,69 @@ class NodePropertiesTest {
                 .singleElement()
                 .asString()
                 .startsWith("node.http is set more than once")
-                .contains("127.0.0.1:1");
+                .contains("127.0.0.1:1", "line 3 of ");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"/big\t# hunter2", "/big #hunter2", "/big# hunter2", "/big\u00a0#hunter2", "/big2 ; hunter2", "/big // hunter2", "# hunter2", "'/big' # hunter2"})
+    void aCommentAfterAValueStaysInItAndItsLineIsNamed(String value) throws Exception {
+        String before = "# ends with \\\r\nnode.peers = n1=h:1:2, \\\r\n  n2=h:3:4\r\n\r\n";
+
+        assertThat(read(before + "node.files = " + value, StandardCharsets.UTF_8)).containsEntry("node.files", value);
+        assertThat(warnings)
+                .singleElement()
+                .asString()
+                .startsWith("node.files in line 5 of " + home.resolve("node.properties"))
+                .contains("a line of its own")
+                .doesNotContain("hunter2");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {
+        "node.files = /media/Disk #1",
+        "node.files = \"/media/a #b\"",
+        "node.files = //a#b;c",
+        "node.peers = n1=h:1:2 ; n2=h:3:4",
+        "file.replication.trash.time = 0",
+        "file.replication.trash.time = 7 day",
+        "file.replication.pull.workers = 7"})
+    void aClearValueGetsNoWarning(String line) throws Exception {
+        assertThat(read(line, StandardCharsets.UTF_8)).hasSize(1);
+        assertThat(warnings).isEmpty();
+    }
+
+    @Test
+    void aDurationWithoutAUnitKeepsItsMeaningAndItsLineIsNamed() throws Exception {
+        Map<String, String> values =
+                read("file.replication.trash.time = 3600\nraft.server.rpc.timeout.min = 3", StandardCharsets.UTF_8);
+
+        assertThat(values.values()).containsExactly("3600day", "3");
+        assertThat(warnings)
+                .satisfiesExactly(
+                        first -> assertThat(first).contains("trash.time in line 1 of ", "means 3600day"),
+                        second -> assertThat(second).contains("timeout.min in line 2 of ", "means 3ms"));
+    }
+
+    /** The lines are split before Properties gets them, which must not change any released meaning. */
+    @Test
+    void backslashesAndLineEndsMeanWhatTheyMeanToProperties() throws Exception {
+        List<String> parts = List.of("\\", "\\", "\n", "\r\n", "\r", " ", "#", "!", "=", "a", "b");
+        Random random = new Random(1);
+        for (int i = 0; i < 2_000; i++) {
+            String text = random.ints(12, 0, parts.size()).mapToObj(parts::get).collect(Collectors.joining());
+            Map<String, String> expected = new TreeMap<>();
+            new Properties() {
+                private static final long serialVersionUID = 1L;
+
+                @Override
+                public synchronized Object put(Object key, Object value) {
+                    expected.put(SettingText.trimmed(key.toString()), value.toString().strip());
+                    return value;
+                }
+            }.load(new StringReader(text + "\nz=1"));
+
+            assertThat(read(text + "\nz=1", StandardCharsets.UTF_8)).as("%s", text).isEqualTo(expected);
+        }
     }
 
     /** The file that comes with the distribution: all settings of a node, most of them as comments. */

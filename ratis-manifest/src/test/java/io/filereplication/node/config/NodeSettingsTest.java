@@ -19,6 +19,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -389,5 +390,14 @@ class NodeSettingsTest {
         assertThatThrownBy(() -> NodeSettings.of(DIR, values))
                 .isInstanceOf(CommandFailure.class)
                 .hasMessageContaining(word);
+    }
+
+    @Test
+    void ratisGetsASizeInAFormThatItReads() throws Exception {
+        String key = RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY;
+
+        RaftProperties properties = NodeSettings.of(DIR, values(key, "'1.5 MiB'")).properties();
+
+        assertThat(RaftServerConfigKeys.Log.segmentSizeMax(properties).getSize()).isEqualTo(3 << 19);
     }
 }
