@@ -65,7 +65,12 @@ class StalledReaderIT {
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataStreamTransport transport = new DataStreamTransport(
-                        "test", group, id -> behindProxy, TestCluster.properties(), new Parameters(), FetchConfig.defaults())) {
+                        "test",
+                        group,
+                        id -> behindProxy,
+                        TestCluster.properties(),
+                        new Parameters(),
+                        FetchConfig.defaults())) {
                     for (int i = 0; i < REQUESTS; i++) {
                         List<WantedRange> whole = List.of(WantedRange.of(large, 0, Protocol.MAX_RESPONSE_BYTES));
                         answers.add(transport.send(

@@ -61,7 +61,8 @@ final class EffectiveValue {
         if (value.isNegative()) {
             throw new IllegalArgumentException(key + " is " + value + ", it must not be negative");
         }
-        if (value.getDuration() > 0 && String.valueOf(properties.getTrimmed(key)).matches("\\d+")) {
+        if (value.getDuration() > 0
+                && String.valueOf(properties.getTrimmed(key)).matches("\\d+")) {
             LOG.warn("{} has no unit, so it means {}: add a unit, such as s, min or day", key, value);
         }
         return logged(key, value, defaultValue, log);
@@ -114,7 +115,8 @@ final class EffectiveValue {
 
     /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
     static OptionalLong bandwidth(RaftProperties properties, String key, Consumer<String> log) {
-        TimeDuration timeout = properties.getTimeDuration(Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, SECONDS);
+        TimeDuration timeout =
+                properties.getTimeDuration(Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, SECONDS);
         long seconds = Math.max(1, timeout.toLong(SECONDS));
         String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
         return optionalSize(properties, key, "unlimited", PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);

@@ -53,7 +53,8 @@ public interface FileReplicationConfigKeys {
      * decimals are an {@link IllegalArgumentException} like any other text, because they could be thousands.
      */
     static SizeInBytes parseSize(String text) {
-        Matcher size = Pattern.compile("(?i)(\\d+)(\\.\\d\\d?)?\\h*([kmgtpe])i?b?").matcher(text.strip());
+        Matcher size =
+                Pattern.compile("(?i)(\\d+)(\\.\\d\\d?)?\\h*([kmgtpe])i?b?").matcher(text.strip());
         if (text.chars().noneMatch(Character::isDigit)) {
             throw new IllegalArgumentException("'" + text + "' has no digits");
         }

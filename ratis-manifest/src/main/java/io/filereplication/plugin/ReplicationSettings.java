@@ -105,7 +105,8 @@ record ReplicationSettings(
         requireWithin(properties, Fetch.RESPONSE_TIMEOUT_KEY, response, Fetch.PROGRESS_TIMEOUT_KEY, progress);
         FetchConfig usual = FetchConfig.defaults();
         // Otherwise the idle timeout would end a longer wait for a response as early as before.
-        Duration idle = Collections.max(List.of(usual.silenceLimit(), duration(response).dividedBy(5)));
+        Duration idle =
+                Collections.max(List.of(usual.silenceLimit(), duration(response).dividedBy(5)));
         return new FetchConfig(duration(connect), duration(response), idle, duration(progress), usual.sessionAge());
     }
 
@@ -113,7 +114,8 @@ record ReplicationSettings(
     private static void requireWithin(
             RaftProperties properties, String key, TimeDuration value, String outerKey, TimeDuration outer) {
         if (properties.get(key) != null && duration(value).compareTo(duration(outer)) > 0) {
-            throw new IllegalArgumentException(key + " is " + value + ", which is more than " + outerKey + ", " + outer);
+            throw new IllegalArgumentException(
+                    key + " is " + value + ", which is more than " + outerKey + ", " + outer);
         }
     }
 

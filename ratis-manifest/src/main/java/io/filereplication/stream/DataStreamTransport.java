@@ -78,7 +78,8 @@ public final class DataStreamTransport implements PeerTransport {
         this.parameters = parameters;
         RaftConfigKeys.DataStream.setType(this.properties, SupportedDataStreamType.NETTY);
         RaftClientConfigKeys.DataStream.setRequestTimeout(
-                this.properties, TimeDuration.valueOf(timeouts.acknowledgementTimeout().toMillis(), TimeUnit.MILLISECONDS));
+                this.properties,
+                TimeDuration.valueOf(timeouts.acknowledgementTimeout().toMillis(), TimeUnit.MILLISECONDS));
         NettyConfigKeys.DataStream.Client.setReconnectPolicy(this.properties, NO_RECONNECTS);
     }
 
@@ -126,8 +127,9 @@ public final class DataStreamTransport implements PeerTransport {
                     outdated.add(known);
                 }
                 takeDeparted(outdated);
-                SilenceLimit silence =
-                        known == null ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout()) : known.silenceLimit();
+                SilenceLimit silence = known == null
+                        ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout())
+                        : known.silenceLimit();
                 DataStreamConnection fresh =
                         new DataStreamConnection(name, target, lane, group, properties, parameters, silence);
                 connections.put(route, fresh);

@@ -122,7 +122,14 @@ class ReplicationSettingsTest {
         "1048576, 1000, 30000, 1, 30000, 600000, 120000, 3600000",
     })
     void thePullerAndTheFetcherGetEachValueOfTheStatedRanges(
-            int queue, int attempts, long backoff, double highWater, long connect, long response, long idle, long progress) {
+            int queue,
+            int attempts,
+            long backoff,
+            double highWater,
+            long connect,
+            long response,
+            long idle,
+            long progress) {
         RaftProperties properties = new RaftProperties();
         properties.setInt("file.replication.pull.queue.size", queue);
         properties.setInt("file.replication.pull.attempts", attempts);
@@ -155,7 +162,16 @@ class ReplicationSettingsTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"50GiB, 51200", "50.0 GiB, 51200", "50gib, 51200", "50Gi, 51200", "50GB, 51200", "50g, 51200", "1.25GiB, 1280", "1048576 B, 1"})
+    @CsvSource({
+        "50GiB, 51200",
+        "50.0 GiB, 51200",
+        "50gib, 51200",
+        "50Gi, 51200",
+        "50GB, 51200",
+        "50g, 51200",
+        "1.25GiB, 1280",
+        "1048576 B, 1"
+    })
     void aSizeIsReadAsItIsPrinted(String text, long mebibytes) {
         RaftProperties properties = new RaftProperties();
         properties.set("file.replication.trash.size", text);

@@ -41,7 +41,10 @@ class KeysFileTest {
     }
 
     private List<String> warnings() {
-        return log.toString(UTF_8).lines().filter(line -> line.contains("no-break space")).toList();
+        return log.toString(UTF_8)
+                .lines()
+                .filter(line -> line.contains("no-break space"))
+                .toList();
     }
 
     @Test

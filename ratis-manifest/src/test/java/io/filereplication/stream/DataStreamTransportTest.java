@@ -185,7 +185,8 @@ class DataStreamTransportTest {
         try (DataStreamTransport transport =
                         new DataStreamTransport("test", groupId, id -> peer, properties, new Parameters(), patient);
                 PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThat(response.next(FetchConfig.defaults().silenceLimit().plusMillis(500))).isNull();
+            assertThat(response.next(FetchConfig.defaults().silenceLimit().plusMillis(500)))
+                    .isNull();
         } finally {
             goOn.countDown();
         }
@@ -352,8 +353,8 @@ class DataStreamTransportTest {
     void keepsNoConnectionToWhoIsNoMemberAnyMore() throws Exception {
         NodeId next = NodeId.of("next");
         Map<NodeId, RaftPeer> members = new ConcurrentHashMap<>(Map.of(PEER, peer));
-        DataStreamTransport transport =
-                new DataStreamTransport("test", groupId, members::get, properties, new Parameters(), FetchConfig.defaults());
+        DataStreamTransport transport = new DataStreamTransport(
+                "test", groupId, members::get, properties, new Parameters(), FetchConfig.defaults());
         open.add(transport);
         transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT).close();
         transport.send(PEER, Lane.BULK, bytes("?"), CONNECT).close();
@@ -380,7 +381,12 @@ class DataStreamTransportTest {
 
     private DataStreamTransport transport() {
         DataStreamTransport transport = new DataStreamTransport(
-                "test", groupId, id -> id.equals(PEER) ? peer : null, properties, new Parameters(), FetchConfig.defaults());
+                "test",
+                groupId,
+                id -> id.equals(PEER) ? peer : null,
+                properties,
+                new Parameters(),
+                FetchConfig.defaults());
         open.add(transport);
         return transport;
     }

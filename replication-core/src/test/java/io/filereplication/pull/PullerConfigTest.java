@@ -44,7 +44,22 @@ class PullerConfigTest {
                 .isEqualTo(same.build());
 
         PullerConfig config = new PullerConfig(
-                OneNode.SELF, null, PullTimings.NONE, all, 1, false, seconds(2), seconds(3), 4, 5, 6, 7, seconds(8), seconds(9), seconds(10), 0.11);
+                OneNode.SELF,
+                null,
+                PullTimings.NONE,
+                all,
+                1,
+                false,
+                seconds(2),
+                seconds(3),
+                4,
+                5,
+                6,
+                7,
+                seconds(8),
+                seconds(9),
+                seconds(10),
+                0.11);
         assertThat(config.toString())
                 .contains("workers=1, queueSize=5, waitingSize=6, attempts=7, initialBackoff=PT8S, maxBackoff=PT9S,"
                         + " maxFailedBackoff=PT10S, progressTimeout=PT1M, catchUpHighWater=0.11, catchUpInterval=PT2S,"

@@ -125,8 +125,7 @@ final class Life {
         this.process = node.process();
         this.isSmall = world.variant().hasSmallLimits();
         this.config = world.variant()
-                .config((isSmall ? settings() : PullerConfig.defaults())
-                        .filter((path, attributes) -> node.wants(path)))
+                .config((isSmall ? settings() : PullerConfig.defaults()).filter((path, attributes) -> node.wants(path)))
                 .selfNodeId(node.id())
                 .build();
         this.scheduler = new VirtualScheduler(kernel, process, config.threads() + (isSmall ? 0 : MANY_THREADS));

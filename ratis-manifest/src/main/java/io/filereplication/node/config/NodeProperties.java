@@ -67,13 +67,16 @@ public final class NodeProperties {
                 String where = "line " + (next + 1) + " of " + file;
                 StringBuilder entry = new StringBuilder(lines.get(next++));
                 boolean isComment = COMMENT_LINE.matcher(entry).find();
-                while (!isComment && next < lines.size() && CONTINUED.matcher(lines.get(next - 1)).find()) {
+                while (!isComment
+                        && next < lines.size()
+                        && CONTINUED.matcher(lines.get(next - 1)).find()) {
                     entry.append('\n').append(lines.get(next++));
                 }
                 // Properties knows no line numbers, and would forget all lines of a key but the last.
                 Properties one = new Properties();
                 one.load(new StringReader(entry + "\n"));
-                one.forEach((key, value) -> add(values, key.toString(), value.toString().strip(), where, warnings));
+                one.forEach((key, value) ->
+                        add(values, key.toString(), value.toString().strip(), where, warnings));
             }
             return values;
         } catch (NoSuchFileException e) {
@@ -104,7 +107,8 @@ public final class NodeProperties {
             Map<String, String> values, String typedKey, String value, String where, Consumer<String> warnings) {
         String key = SettingText.trimmed(typedKey);
         String plain = SettingText.plain(value);
-        boolean hasComment = COMMENT.matcher(key.equals(NodeKeys.PEERS) ? value.replace(';', ',') : value).find();
+        boolean hasComment = COMMENT.matcher(key.equals(NodeKeys.PEERS) ? value.replace(';', ',') : value)
+                .find();
         // The warning shows no part of the value, because a comment may have a password.
         if (hasComment && KnownSettings.has(key) && plain.equals(SettingText.trimmed(value))) {
             warnings.accept(key + " in " + where + " seems to end with a comment, which counts as a part of the value:"

@@ -41,7 +41,10 @@ class NameListTest {
     private static String warnings(String list) throws Exception {
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         InputStream in = new ByteArrayInputStream(list.getBytes(StandardCharsets.UTF_8));
-        NameList.each("-", new Streams(in, System.out, new PrintStream(err, true, StandardCharsets.UTF_8), false), name -> {});
+        NameList.each(
+                "-",
+                new Streams(in, System.out, new PrintStream(err, true, StandardCharsets.UTF_8), false),
+                name -> {});
         return err.toString(StandardCharsets.UTF_8);
     }
 

@@ -86,11 +86,22 @@ class NodePropertiesTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"/big\t# hunter2", "/big #hunter2", "/big# hunter2", "/big\u00a0#hunter2", "/big2 ; hunter2", "/big // hunter2", "# hunter2", "'/big' # hunter2"})
+    @ValueSource(
+            strings = {
+                "/big\t# hunter2",
+                "/big #hunter2",
+                "/big# hunter2",
+                "/big\u00a0#hunter2",
+                "/big2 ; hunter2",
+                "/big // hunter2",
+                "# hunter2",
+                "'/big' # hunter2"
+            })
     void aCommentAfterAValueStaysInItAndItsLineIsNamed(String value) throws Exception {
         String before = "# ends with \\\r\nnode.peers = n1=h:1:2, \\\r\n  n2=h:3:4\r\n\r\n";
 
-        assertThat(read(before + "node.files = " + value, StandardCharsets.UTF_8)).containsEntry("node.files", value);
+        assertThat(read(before + "node.files = " + value, StandardCharsets.UTF_8))
+                .containsEntry("node.files", value);
         assertThat(warnings)
                 .singleElement()
                 .asString()
@@ -100,14 +111,16 @@ class NodePropertiesTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {
-        "node.files = /media/Disk #1",
-        "node.files = \"/media/a #b\"",
-        "node.files = //a#b;c",
-        "node.peers = n1=h:1:2 ; n2=h:3:4",
-        "file.replication.trash.time = 0",
-        "file.replication.trash.time = 7 day",
-        "file.replication.pull.workers = 7"})
+    @ValueSource(
+            strings = {
+                "node.files = /media/Disk #1",
+                "node.files = \"/media/a #b\"",
+                "node.files = //a#b;c",
+                "node.peers = n1=h:1:2 ; n2=h:3:4",
+                "file.replication.trash.time = 0",
+                "file.replication.trash.time = 7 day",
+                "file.replication.pull.workers = 7"
+            })
     void aClearValueGetsNoWarning(String line) throws Exception {
         assertThat(read(line, StandardCharsets.UTF_8)).hasSize(1);
         assertThat(warnings).isEmpty();
@@ -138,12 +151,16 @@ class NodePropertiesTest {
 
                 @Override
                 public synchronized Object put(Object key, Object value) {
-                    expected.put(SettingText.trimmed(key.toString()), value.toString().strip());
+                    expected.put(
+                            SettingText.trimmed(key.toString()),
+                            value.toString().strip());
                     return value;
                 }
             }.load(new StringReader(text + "\nz=1"));
 
-            assertThat(read(text + "\nz=1", StandardCharsets.UTF_8)).as("%s", text).isEqualTo(expected);
+            assertThat(read(text + "\nz=1", StandardCharsets.UTF_8))
+                    .as("%s", text)
+                    .isEqualTo(expected);
         }
     }
 

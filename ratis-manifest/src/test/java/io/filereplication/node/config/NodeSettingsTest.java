@@ -396,8 +396,10 @@ class NodeSettingsTest {
     void ratisGetsASizeInAFormThatItReads() throws Exception {
         String key = RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY;
 
-        RaftProperties properties = NodeSettings.of(DIR, values(key, "'1.5 MiB'")).properties();
+        RaftProperties properties =
+                NodeSettings.of(DIR, values(key, "'1.5 MiB'")).properties();
 
-        assertThat(RaftServerConfigKeys.Log.segmentSizeMax(properties).getSize()).isEqualTo(3 << 19);
+        assertThat(RaftServerConfigKeys.Log.segmentSizeMax(properties).getSize())
+                .isEqualTo(3 << 19);
     }
 }
