@@ -24,8 +24,6 @@ import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFileAttributes;
-import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 import java.util.function.ObjIntConsumer;
@@ -111,20 +109,6 @@ public final class RunningNode implements AutoCloseable {
         }
     }
 
-    /** Many systems give each user a group without other members, which has the user's name or number. That group is harmless. */
-    private static void warnIfShared(Path directory) throws IOException {
-        PosixFileAttributes found = Files.readAttributes(directory, PosixFileAttributes.class);
-        if (found.permissions().contains(PosixFilePermission.GROUP_WRITE)
-                && !found.group().getName().equals(found.owner().getName())
-                && !Files.getAttribute(directory, "unix:gid").equals(Files.getAttribute(directory, "unix:uid"))) {
-            LOG.warn(
-                    "the group {} can replace the node's files in {}: run 'chmod g-w {}'",
-                    found.group(),
-                    directory,
-                    directory);
-        }
-    }
-
     private void open(NodeSettings settings) throws IOException, CommandFailure {
         ClusterSecrets secrets = secrets(settings.secrets());
         for (Path directory : new Path[] {settings.socket().getParent(), settings.files(), settings.raft()}) {
@@ -155,7 +139,6 @@ public final class RunningNode implements AutoCloseable {
         raftProblem = node.group()::raftProblem;
         refusal = node::refused;
         parts.add(ControlServer.listen(settings.socket(), new Requests(node, settings.groupName(), settings.files())));
-        warnIfShared(settings.socket().resolveSibling(""));
         S3Settings s3 = settings.s3();
         if (s3 != null) {
             if (Files.notExists(s3.keys())) {

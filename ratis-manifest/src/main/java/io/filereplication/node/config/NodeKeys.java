@@ -66,10 +66,7 @@ public final class NodeKeys {
             "secret",
             "The cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
     public static final String SOCKET = option(
-            "node.socket",
-            "FILE",
-            ControlSocket.DEFAULT_NAME,
-            "The control socket. Its file name should have at most 80 bytes.");
+            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket. Its name has at most 80 bytes.");
     public static final String HTTP = option(
             "node.http",
             "HOST:PORT",

@@ -45,11 +45,11 @@ public final class ControlClient implements AutoCloseable {
     }
 
     public static ControlClient connect(Path socket) throws CommandFailure {
-        return connect(socket, null);
+        return connect(socket, socket);
     }
 
-    /** {@code settings} is the file that has named the socket, if any. */
-    public static ControlClient connect(Path socket, @Nullable Path settings) throws CommandFailure {
+    /** {@code settings} is the file that has named the socket. Its directory must be trustworthy too. */
+    public static ControlClient connect(Path socket, Path settings) throws CommandFailure {
         return new ControlClient(ControlSocket.connect(socket, settings));
     }
 

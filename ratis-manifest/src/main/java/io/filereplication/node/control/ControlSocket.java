@@ -1,6 +1,10 @@
 package io.filereplication.node.control;
 
+import static java.nio.file.attribute.PosixFilePermission.GROUP_WRITE;
+import static jdk.net.ExtendedSocketOptions.SO_PEERCRED;
+
 import io.filereplication.log.Closer;
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import java.io.IOException;
@@ -8,19 +12,15 @@ import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.Set;
-import jdk.net.ExtendedSocketOptions;
-import org.jspecify.annotations.Nullable;
+import org.slf4j.LoggerFactory;
 
 /** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. */
 public final class ControlSocket {
@@ -55,36 +55,28 @@ public final class ControlSocket {
     private static ServerSocketChannel listen(Path path, boolean mayReplace) throws CommandFailure {
         Path absolute = path.toAbsolutePath().normalize();
         ServerSocketChannel server = null;
-        boolean listening = false;
         try (ShortPath shortPath = ShortPath.to(absolute)) {
-            requireUsableDirectory(absolute);
+            requireUsable(absolute.resolveSibling(""));
             if (mayReplace && Files.exists(absolute, LinkOption.NOFOLLOW_LINKS)) {
                 removeStale(absolute, shortPath.address());
             }
             server = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
             server.bind(shortPath.address());
             Files.setPosixFilePermissions(absolute, OWNER_ONLY);
-            listening = true;
             return server;
         } catch (IOException | UnsupportedOperationException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "The control socket " + absolute + " cannot be made: " + reason(e)
-                            + ". Choose another place for it with --socket",
-                    e);
-        } finally {
-            if (server != null && !listening) {
+            if (server != null) {
                 Closer.closeQuietly(server);
             }
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The control socket " + absolute + " cannot be made: " + Reasons.of(e)
+                            + ". Choose another place for it with --socket",
+                    e);
         }
     }
 
-    private static void requireUsableDirectory(Path absolute) throws IOException, CommandFailure {
-        Path directory = absolute.getParent();
-        if (directory == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, absolute + " is not a file in a directory: choose another --socket");
-        }
+    private static void requireUsable(Path directory) throws IOException, CommandFailure {
         if (Files.getPosixFilePermissions(directory).contains(PosixFilePermission.OTHERS_WRITE)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -99,31 +91,23 @@ public final class ControlSocket {
         }
     }
 
-    /** Removes the socket of a node that was killed. */
+    /** Removes the socket of a node that was killed. Deletes only a socket, so that a mistyped path cannot delete other files. */
     private static void removeStale(Path absolute, UnixDomainSocketAddress address) throws IOException, CommandFailure {
         try (SocketChannel probe = SocketChannel.open(StandardProtocolFamily.UNIX)) {
             probe.connect(address);
         } catch (IOException nobodyListens) {
-            deleteSocket(absolute);
+            if (!Files.readAttributes(absolute, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
+                    .isOther()) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        absolute + " exists and is not a control socket: choose another --socket",
+                        nobodyListens);
+            }
+            Files.deleteIfExists(absolute);
             return;
         }
         throw new CommandFailure(
                 ExitCode.FAILED, "A node listens at " + absolute + " already: stop it, or choose another --socket");
-    }
-
-    /** Deletes the file only if it is a socket, so that a mistyped path cannot delete other files. */
-    private static void deleteSocket(Path absolute) throws IOException, CommandFailure {
-        BasicFileAttributes found;
-        try {
-            found = Files.readAttributes(absolute, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
-        } catch (NoSuchFileException e) {
-            return;
-        }
-        if (!found.isOther()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, absolute + " exists and is not a control socket: choose another --socket");
-        }
-        Files.deleteIfExists(absolute);
     }
 
     /**
@@ -132,20 +116,29 @@ public final class ControlSocket {
      */
     public static UserPrincipal owner(Path path) throws IOException, CommandFailure {
         UserPrincipal owner = Files.getOwner(path, LinkOption.NOFOLLOW_LINKS);
-        if (mayBeIntruder(owner, directoryOf(path))) {
+        PosixFileAttributes directory = directoryOf(path);
+        if (mayBeIntruder(owner, directory)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The directory of the control socket " + path + " is writable for its group and does not belong to "
                             + owner.getName() + ": change its owner, or choose another place with --socket");
+        }
+        // Many systems give each user a group of the same name, which has no other members.
+        String group = directory.group().getName();
+        if (directory.permissions().contains(GROUP_WRITE) && !group.equals(owner.getName())) {
+            LoggerFactory.getLogger(ControlSocket.class)
+                    .warn(
+                            "the group {} can replace the files beside {}: run 'chmod g-w' on that directory",
+                            group,
+                            path);
         }
         return owner;
     }
 
     /** Only root and the owner may listen in a directory that a group can write to, so that no member of the group passes for the node. */
     private static boolean mayBeIntruder(UserPrincipal user, PosixFileAttributes directory) {
-        return directory.permissions().contains(PosixFilePermission.GROUP_WRITE)
-                && !user.equals(directory.owner())
-                && !user.getName().equals(ROOT);
+        return directory.permissions().contains(GROUP_WRITE)
+                && !isSelfOrRoot(user, directory.owner().getName());
     }
 
     private static PosixFileAttributes directoryOf(Path file) throws IOException {
@@ -157,36 +150,36 @@ public final class ControlSocket {
      * mode, and has no race, because the kernel provides the credentials.
      */
     public static boolean isOwn(SocketChannel connection, UserPrincipal owner) throws IOException {
-        String peer =
-                connection.getOption(ExtendedSocketOptions.SO_PEERCRED).user().getName();
-        return peer.equals(owner.getName()) || peer.equals(ROOT);
+        return isSelfOrRoot(connection.getOption(SO_PEERCRED).user(), owner.getName());
     }
 
-    /** Connects to the node that listens at {@code path}. {@code settings} is the file that has named the path, if any. */
-    static MessageChannel connect(Path path, @Nullable Path settings) throws CommandFailure {
+    private static boolean isSelfOrRoot(UserPrincipal user, String self) {
+        return user.getName().equals(self) || user.getName().equals(ROOT);
+    }
+
+    /** Connects to the node that listens at {@code path}. {@code settings} is the file that has named the path, or else the path itself. */
+    static MessageChannel connect(Path path, Path settings) throws CommandFailure {
         Path absolute = path.toAbsolutePath().normalize();
         SocketChannel channel = null;
-        MessageChannel connected = null;
         try {
             channel = SocketChannel.open(StandardProtocolFamily.UNIX);
             try (ShortPath shortPath = ShortPath.to(absolute)) {
                 channel.connect(shortPath.address());
             }
-            UserPrincipal listens =
-                    channel.getOption(ExtendedSocketOptions.SO_PEERCRED).user();
-            requireKnown(absolute, settings, listens, System.getProperty("user.name", UNKNOWN_USER));
+            String self = System.getProperty("user.name", UNKNOWN_USER);
+            requireKnown(absolute, settings, channel.getOption(SO_PEERCRED).user(), self);
             MessageChannel messages = new MessageChannel(channel);
             messages.greet();
-            connected = messages;
+            channel = null; // the caller closes it
             return messages;
         } catch (IOException e) {
             String wayOut = Files.exists(absolute) && !Files.isWritable(absolute)
                     ? "run the command as the node's user, or as root"
                     : "start one, or name its directory with --dir or its socket with --socket";
             throw new CommandFailure(
-                    ExitCode.NO_NODE, "No node answers at " + absolute + " (" + reason(e) + "): " + wayOut, e);
+                    ExitCode.NO_NODE, "No node answers at " + absolute + " (" + Reasons.of(e) + "): " + wayOut, e);
         } finally {
-            if (channel != null && connected == null) {
+            if (channel != null) {
                 Closer.closeQuietly(channel);
             }
         }
@@ -196,20 +189,22 @@ public final class ControlSocket {
      * Rejects a socket of another user, who would receive the files and could send forged replies. Root may connect to
      * every user's node, and a user without a name cannot compare names, so these two rely on the owners of the directories.
      */
-    static void requireKnown(Path absolute, @Nullable Path settings, UserPrincipal listens, String self)
+    static void requireKnown(Path absolute, Path settings, UserPrincipal listens, String self)
             throws IOException, CommandFailure {
-        boolean trusted = listens.getName().equals(self) || listens.getName().equals(ROOT);
-        if (!trusted && (self.equals(ROOT) || self.equals(UNKNOWN_USER))) {
-            PosixFileAttributes home = settings == null ? null : directoryOf(settings);
+        boolean trusted = isSelfOrRoot(listens, self);
+        boolean reliesOnOwners = self.equals(ROOT) || self.equals(UNKNOWN_USER);
+        if (!trusted && reliesOnOwners) {
+            PosixFileAttributes home = directoryOf(settings);
             // A directory of root does not tell the node's user. Such a node has its socket elsewhere.
             trusted = !mayBeIntruder(listens, directoryOf(absolute))
-                    && (home == null || home.owner().getName().equals(ROOT) || !mayBeIntruder(listens, home));
+                    && (home.owner().getName().equals(ROOT) || !mayBeIntruder(listens, home));
         }
         if (!trusted) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "The process at " + absolute + " belongs to the user " + listens.getName()
-                            + ", who may not be the node's user: run the command as the node's user, or name the node's socket with --socket");
+                    "The process at " + absolute + " belongs to the user " + listens.getName() + ", not to "
+                            + (reliesOnOwners ? "the owner of the node's directory" : self)
+                            + ": run the command as the node's user, or name another node with --dir or --socket");
         }
     }
 
@@ -221,15 +216,5 @@ public final class ControlSocket {
                         .setSentence(sentence)
                         .setStackTrace(stackTrace))
                 .build();
-    }
-
-    private static String reason(Exception e) {
-        if (e instanceof NoSuchFileException missing) {
-            return "there is no " + missing.getFile();
-        }
-        if (e instanceof FileSystemException failure && failure.getReason() != null) {
-            return failure.getReason();
-        }
-        return String.valueOf(e.getMessage());
     }
 }

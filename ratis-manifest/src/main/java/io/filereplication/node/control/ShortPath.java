@@ -7,7 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.Random;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,9 +16,7 @@ import org.jspecify.annotations.Nullable;
  * connect. So a node and a command need not share a temporary directory, and a killed node leaves no link.
  */
 record ShortPath(UnixDomainSocketAddress address, @Nullable Path link) implements AutoCloseable {
-    /** Java's limit on macOS. */
-    private static final int PORTABLE_BYTES = 102;
-
+    private static final int MACOS_BYTES = 102;
     private static final int LINUX_BYTES = 106;
 
     static ShortPath to(Path socket) throws CommandFailure {
@@ -28,16 +26,14 @@ record ShortPath(UnixDomainSocketAddress address, @Nullable Path link) implement
 
     /** {@code socket} is absolute. The link is made in the first suitable directory of {@code temporary}. */
     static ShortPath to(Path socket, Path working, List<String> temporary) throws CommandFailure {
-        Path direct =
-                bytes(socket) > PORTABLE_BYTES && socket.startsWith(working) ? working.relativize(socket) : socket;
-        for (int i = 0; i < temporary.size() && bytes(direct) > PORTABLE_BYTES; i++) {
+        Path direct = bytes(socket) > MACOS_BYTES && socket.startsWith(working) ? working.relativize(socket) : socket;
+        for (int i = 0; i < temporary.size() && bytes(direct) > MACOS_BYTES; i++) {
             try {
-                String name = Long.toUnsignedString(ThreadLocalRandom.current().nextLong(), Character.MAX_RADIX);
-                Path link = Path.of(temporary.get(i), "fr-" + name);
+                Path link = Path.of(temporary.get(i), "fr-" + Long.toUnsignedString(new Random().nextLong(), 36));
                 Path linked = link.resolve(socket.getFileName());
-                if (bytes(linked) <= PORTABLE_BYTES) {
-                    return new ShortPath(
-                            UnixDomainSocketAddress.of(linked), Files.createSymbolicLink(link, socket.getParent()));
+                if (bytes(linked) <= MACOS_BYTES) {
+                    Files.createSymbolicLink(link, socket.getParent());
+                    return new ShortPath(UnixDomainSocketAddress.of(linked), link);
                 }
             } catch (IOException | InvalidPathException e) {
                 // For example, the directory is read-only. The next one may work.
@@ -46,7 +42,7 @@ record ShortPath(UnixDomainSocketAddress address, @Nullable Path link) implement
         if (bytes(direct) > LINUX_BYTES) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "The path of the control socket " + socket + " has more than " + PORTABLE_BYTES
+                    "The path of the control socket " + socket + " has more than " + MACOS_BYTES
                             + " bytes, and no link in " + temporary + " can shorten it: run the command in the socket's"
                             + " directory, name a writable directory with TMPDIR, or choose a shorter --socket");
         }

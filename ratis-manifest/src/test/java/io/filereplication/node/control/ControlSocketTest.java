@@ -92,8 +92,8 @@ class ControlSocketTest {
         }
 
         ControlSocket.requireKnown(shared.resolve("s"), settings, Files.getOwner(shared), self);
-        ControlSocket.requireKnown(elsewhere, null, member, self);
-        assertThatThrownBy(() -> ControlSocket.requireKnown(shared.resolve("s"), null, member, self))
+        ControlSocket.requireKnown(elsewhere, elsewhere, member, self);
+        assertThatThrownBy(() -> ControlSocket.requireKnown(shared.resolve("s"), elsewhere, member, self))
                 .hasMessageContaining("belongs to the user member");
         assertThatThrownBy(() -> ControlSocket.requireKnown(elsewhere, settings, member, self))
                 .hasMessageContaining("belongs to the user member");
@@ -103,9 +103,9 @@ class ControlSocketTest {
     void anOrdinaryUserTalksOnlyToItselfAndToRoot() throws Exception {
         Path path = directory.resolve("s");
 
-        ControlSocket.requireKnown(path, null, () -> "ann", "ann");
-        ControlSocket.requireKnown(path, null, () -> "root", "ann");
-        assertThatThrownBy(() -> ControlSocket.requireKnown(path, null, () -> "bob", "ann"))
+        ControlSocket.requireKnown(path, path, () -> "ann", "ann");
+        ControlSocket.requireKnown(path, path, () -> "root", "ann");
+        assertThatThrownBy(() -> ControlSocket.requireKnown(path, path, () -> "bob", "ann"))
                 .hasMessageContaining("belongs to the user bob");
     }
 
