@@ -33,6 +33,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 
 /**
  * One connection to an S3 server on loopback. Unlike an SDK, it never repeats a request, and needs little processor time. It shares no code
@@ -109,12 +110,15 @@ public final class S3Connection implements AutoCloseable {
 
     /** @param timeout for connecting, and for each read */
     public S3Connection(int port, Duration timeout) throws IOException {
-        InetAddress loopback = InetAddress.getLoopbackAddress();
-        host = loopback.getHostAddress() + ":" + port;
+        this(new InetSocketAddress(InetAddress.getLoopbackAddress(), port), timeout);
+    }
+
+    public S3Connection(InetSocketAddress address, Duration timeout) throws IOException {
+        host = NetUtil.toSocketAddressString(address);
         try {
             socket.setTcpNoDelay(true);
             socket.setSoTimeout((int) timeout.toMillis());
-            socket.connect(new InetSocketAddress(loopback, port), (int) timeout.toMillis());
+            socket.connect(address, (int) timeout.toMillis());
             in = socket.getInputStream();
             out = new BufferedOutputStream(socket.getOutputStream(), BUFFER_BYTES);
         } catch (IOException e) {
