@@ -32,7 +32,7 @@ final class RatisVersion {
     private RatisVersion() {}
 
     /**
-     * Logs a warning if Ratis is newer than {@link #TESTED}.
+     * Logs a warning if Ratis is newer than {@link #TESTED}. The warning advises no downgrade, because a program may need the later fixes.
      *
      * @throws IllegalStateException if Ratis is older
      */
@@ -54,14 +54,13 @@ final class RatisVersion {
         if (!older.isEmpty() || loader.getResource(NEEDED_CLASS) == null) {
             throw new IllegalStateException("File replication needs Apache Ratis " + TESTED
                     + ", but the class path has " + (older.isEmpty() ? "an older version" : older)
-                    + ": set the version of all org.apache.ratis modules to " + TESTED);
+                    + ": set the version of all org.apache.ratis modules to " + TESTED + " or a later patch release");
         }
         return newer.isEmpty()
                 ? Optional.empty()
                 : Optional.of("File replication was tested only with Apache Ratis " + TESTED
                         + ", but the class path has " + newer
-                        + ". Its workarounds depend on Ratis's internals: test a failover and a snapshot transfer, or use "
-                        + TESTED);
+                        + ". Its workarounds depend on Ratis's internals: test a failover and a snapshot transfer");
     }
 
     /** Reads Maven's metadata, because the manifest of a shaded jar has the application's version. Assumes {@link #TESTED} without any. */

@@ -73,14 +73,16 @@ class RatisVersionTest {
     void oneOlderModuleIsRejected(String version) {
         assertThatIllegalStateException()
                 .isThrownBy(() -> RatisVersion.check(with("ratis-netty", version)))
-                .withMessageContainingAll("needs Apache Ratis 3.3.0", "ratis-netty=" + version);
+                .withMessageContainingAll(
+                        "needs Apache Ratis 3.3.0", "ratis-netty=" + version, "or a later patch release");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"3.3.1", "3.10.0", "4.0.0-SNAPSHOT", "nightly"})
-    void aNewerVersionIsOnlyAWarning(String version) {
+    void aNewerVersionIsOnlyAWarningThatAdvisesNoDowngrade(String version) {
         assertThat(RatisVersion.check(with("ratis-server", version)).orElseThrow())
-                .contains("tested only with Apache Ratis 3.3.0", "ratis-server=" + version);
+                .contains("tested only with Apache Ratis 3.3.0", "ratis-server=" + version)
+                .containsOnlyOnce("3.3.0");
     }
 
     @ParameterizedTest
