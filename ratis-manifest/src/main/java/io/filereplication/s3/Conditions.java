@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The {@code If-} headers of a request, evaluated in the order of RFC 9110. */
 final class Conditions {
+    private static final int MAX_DATE_CHARS = 64;
     private static final DateTimeFormatter HTTP_DATE = DateTimeFormatter.ofPattern(
                     "EEE, dd MMM uuuu HH:mm:ss 'GMT'", Locale.US)
             .withZone(ZoneOffset.UTC);
@@ -30,8 +31,9 @@ final class Conditions {
         try {
             return text == null ? null : DateTimeFormatter.RFC_1123_DATE_TIME.parse(text, Instant::from);
         } catch (DateTimeException e) {
-            // Netty also reads the two obsolete forms, but ignores a time zone.
+            // Netty also reads the two obsolete forms, but ignores a time zone, and throws for a longer text.
             return Optional.ofNullable(text)
+                    .filter(date -> date.length() <= MAX_DATE_CHARS)
                     .map(DateFormatter::parseHttpDate)
                     .map(Date::toInstant)
                     .orElse(null);
