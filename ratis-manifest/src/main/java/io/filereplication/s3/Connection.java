@@ -3,18 +3,27 @@ package io.filereplication.s3;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLException;
+import org.apache.ratis.thirdparty.io.netty.buffer.ByteBuf;
+import org.apache.ratis.thirdparty.io.netty.buffer.Unpooled;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelInboundHandlerAdapter;
+import org.apache.ratis.thirdparty.io.netty.channel.socket.ChannelInputShutdownEvent;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.DecoderException;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpContent;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpMessage;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpObject;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpRequest;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpRequestDecoder;
+import org.apache.ratis.thirdparty.io.netty.handler.codec.http.LastHttpContent;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.TooLongHttpHeaderException;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslCloseCompletionEvent;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
 import org.apache.ratis.thirdparty.io.netty.util.AsciiString;
 import org.apache.ratis.thirdparty.io.netty.util.ReferenceCountUtil;
 import org.jspecify.annotations.Nullable;
@@ -23,7 +32,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * One client's connection. Runs its requests one after another, each as an {@link Exchange}, and closes the connection if the client is
- * idle or too slow. Only the connection's event loop calls this class.
+ * idle or too slow. A client that closes only its own side still gets its replies. Only the connection's event loop calls this class.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class Connection extends ChannelInboundHandlerAdapter {
@@ -38,6 +47,9 @@ final class Connection extends ChannelInboundHandlerAdapter {
     private static final int RECEIVED_BYTES_PER_TIMEOUT = 240 * 1024;
     /** The socket's buffers hide the progress of a client, who may have to read megabytes before the next write is possible. */
     private static final int MAX_UNREAD_BYTES = 4 << 20;
+
+    /** A client that has closed its side may be gone, so its request waits only this long for bytes from other nodes. */
+    private static final int HALF_CLOSED_TICKS = 2;
 
     /**
      * The limits of connections.
@@ -79,6 +91,34 @@ final class Connection extends ChannelInboundHandlerAdapter {
         }
     }
 
+    /**
+     * Holds back the TLS records that follow a complete request, until its reply is sent. The next record may be {@code close_notify}, after which
+     * the native engine, and every engine with TLS 1.2, sends nothing. A handler with this constructor decodes one record at a time.
+     */
+    final class Tls extends SslHandler {
+        Tls(SSLEngine engine) {
+            super(engine);
+        }
+
+        @Override
+        protected void decode(ChannelHandlerContext context, ByteBuf in, List<Object> out) throws SSLException {
+            holdsRecords = exchange != null && exchange.isReceived();
+            if (holdsRecords) {
+                updateReading();
+            } else {
+                super.decode(context, in, out);
+            }
+        }
+
+        /** Netty would read on until it has decoded something. */
+        @Override
+        public void channelReadComplete(ChannelHandlerContext context) throws Exception {
+            if (!holdsRecords) {
+                super.channelReadComplete(context);
+            }
+        }
+    }
+
     private final Shared shared;
     private final Channel channel;
     private final int timeoutTicks;
@@ -86,6 +126,8 @@ final class Connection extends ChannelInboundHandlerAdapter {
     private final Deque<HttpObject> backlog = new ArrayDeque<>();
 
     private @Nullable Exchange exchange;
+    private boolean holdsRecords;
+    private boolean hasInputEnded;
     private int waitedTicks;
     /** The bytes of the reply that the slowest allowed client would not have read yet. */
     private long unreadBytes;
@@ -111,6 +153,14 @@ final class Connection extends ChannelInboundHandlerAdapter {
         }
     }
 
+    @Override
+    public void userEventTriggered(ChannelHandlerContext context, Object event) {
+        if (event instanceof ChannelInputShutdownEvent || event instanceof SslCloseCompletionEvent) {
+            hasInputEnded = true;
+            dispatch();
+        }
+    }
+
     private void dispatch() {
         while (!backlog.isEmpty() && (exchange == null || !exchange.isReceived())) {
             HttpObject next = backlog.remove();
@@ -118,14 +168,9 @@ final class Connection extends ChannelInboundHandlerAdapter {
                 waitedTicks = 0;
                 exchange = new Exchange(shared, channel, head, new Exchange.Events() {
                     @Override
-                    public void progressed() {
+                    public void progressed(long replyBytes) {
                         waitedTicks = 0;
-                    }
-
-                    @Override
-                    public void sending(long bytes) {
-                        waitedTicks = 0;
-                        unreadBytes = Math.min(MAX_UNREAD_BYTES, unreadBytes + bytes);
+                        unreadBytes = Math.min(MAX_UNREAD_BYTES, unreadBytes + replyBytes);
                     }
 
                     @Override
@@ -139,6 +184,10 @@ final class Connection extends ChannelInboundHandlerAdapter {
                         unreadBytes = 0;
                         waitedTicks = 0;
                         dispatch();
+                        if (holdsRecords) {
+                            // Later, because the TLS handler may be in the middle of a write.
+                            ReplySender.onLoop(channel, Connection.this::releaseRecords);
+                        }
                     }
                 });
                 exchange.begin();
@@ -147,20 +196,31 @@ final class Connection extends ChannelInboundHandlerAdapter {
                 if (exchange == null) {
                     content.release();
                 } else {
-                    exchange.receive(content);
+                    exchange.receive(content, content.decoderResult().isFailure());
                 }
             }
+        }
+        if (hasInputEnded && exchange != null && !exchange.isReceived()) {
+            exchange.receive(LastHttpContent.EMPTY_LAST_CONTENT, true);
+        } else if (hasInputEnded && exchange == null) {
+            channel.close();
         }
         updateReading();
     }
 
+    private void releaseRecords() {
+        holdsRecords = false;
+        channel.pipeline().fireChannelRead(Unpooled.EMPTY_BUFFER);
+        updateReading();
+    }
+
     private void updateReading() {
-        channel.config().setAutoRead(backlog.isEmpty() && (exchange == null || exchange.wantsBytes()));
+        channel.config().setAutoRead(backlog.isEmpty() && !holdsRecords && (exchange == null || exchange.wantsBytes()));
     }
 
     private void tick() {
         if (exchange != null && !exchange.waitsForClient()) {
-            exchange.keepAlive();
+            exchange.keepAlive((hasInputEnded || holdsRecords) && ++waitedTicks > HALF_CLOSED_TICKS);
         } else if (unreadBytes >= RECEIVED_BYTES_PER_TIMEOUT / timeoutTicks) {
             unreadBytes -= RECEIVED_BYTES_PER_TIMEOUT / timeoutTicks;
         } else if (++waitedTicks > timeoutTicks) {

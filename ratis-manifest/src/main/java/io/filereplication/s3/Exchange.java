@@ -50,11 +50,8 @@ final class Exchange implements Operations.Caller, Documents.Holder {
 
     /** The calls to the connection. */
     interface Events {
-        /** The client has sent enough to get a new timeout. */
-        void progressed();
-
-        /** The client needs the time to receive {@code bytes} more. */
-        void sending(long bytes);
+        /** The client has sent or received enough to get a new timeout, and needs the time to receive {@code replyBytes} more. */
+        void progressed(long replyBytes);
 
         /** {@link Exchange#wantsBytes} may have changed. */
         void changed();
@@ -101,7 +98,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         this.channel = channel;
         this.head = head;
         this.events = events;
-        this.sender = new ReplySender(shared, channel, head.method().equals(HttpMethod.HEAD), events::sending);
+        this.sender = new ReplySender(shared, channel, head.method().equals(HttpMethod.HEAD), events::progressed);
         this.owesContinue = HttpUtil.is100ContinueExpected(head);
     }
 
@@ -222,11 +219,11 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         return Code.SLOW_DOWN.because("This node handles too many large requests and listings: retry");
     }
 
-    /** Takes over the next piece of the body. */
-    void receive(HttpContent content) {
+    /** Takes over the next piece of the body. {@code isCut} says that the body ends too early, or is malformed. */
+    void receive(HttpContent content, boolean isCut) {
         int bytes = content.content().readableBytes();
         isReceived = content instanceof LastHttpContent;
-        if (content.decoderResult().isFailure() && failure == null && signature != null) {
+        if (isCut && failure == null && signature != null) {
             failure = Code.INCOMPLETE_BODY.because("The body is cut or malformed: send it again");
         }
         if (content instanceof LastHttpContent last
@@ -246,7 +243,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
             recentBytes += bytes;
             if (recentBytes >= PROGRESS_BYTES) {
                 recentBytes = 0;
-                events.progressed();
+                events.progressed(0);
             }
         }
         if (isSent && isReceived) {
@@ -441,8 +438,11 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         return !isBusy && !sender.isReading();
     }
 
-    /** Called at each tick while this node works. Clients give up on a connection that is silent for long. */
-    void keepAlive() {
+    /** Called at each tick while this node works. Clients give up on a connection that is silent for long. A client that {@code mayBeGone} stops waiting for missing bytes. */
+    void keepAlive(boolean mayBeGone) {
+        if (mayBeGone) {
+            isAbandoned = true;
+        }
         boolean knowsChunks = head.protocolVersion().equals(HttpVersion.HTTP_1_1);
         if (operation.mayReplyEarly()
                 && knowsChunks

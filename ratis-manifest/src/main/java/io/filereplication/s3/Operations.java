@@ -20,7 +20,7 @@ final class Operations {
 
     /** The client of a running operation. Any thread may call it. */
     interface Caller {
-        /** Returns true if the connection is closed. */
+        /** Returns true if the connection is closed, or the client has probably left. */
         boolean isAbandoned();
 
         /** Throws if the key was revoked or restricted meanwhile. An operation that can take long calls this just before its commit. */

@@ -1,5 +1,7 @@
 package io.filereplication.s3;
 
+import static org.apache.ratis.thirdparty.io.netty.util.NetUtil.toSocketAddressString;
+
 import io.filereplication.FileReplication;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -102,7 +104,7 @@ public final class S3Endpoint implements AutoCloseable {
         if (!bound.isSuccess()) {
             close();
             throw new IOException(
-                    "Cannot listen at the S3 address " + text(settings.address) + ": "
+                    "Cannot listen at the S3 address " + toSocketAddressString(settings.address) + ": "
                             + bound.cause().getMessage() + ". Stop what uses the port, or choose another",
                     bound.cause());
         }
@@ -113,11 +115,12 @@ public final class S3Endpoint implements AutoCloseable {
 
     private void accept(SocketChannel channel, @Nullable SslContext tls, Connection.Limits limits) {
         shared.connections().add(channel);
+        channel.config().setAllowHalfClosure(true);
+        Connection connection = new Connection(shared, channel, limits);
         if (tls != null) {
-            channel.pipeline().addLast(tls.newHandler(channel.alloc()));
+            channel.pipeline().addLast(connection.new Tls(tls.newEngine(channel.alloc())));
         }
-        channel.pipeline()
-                .addLast(new Connection.Decoder(), new HttpResponseEncoder(), new Connection(shared, channel, limits));
+        channel.pipeline().addLast(new Connection.Decoder(), new HttpResponseEncoder(), connection);
     }
 
     /**
@@ -151,10 +154,6 @@ public final class S3Endpoint implements AutoCloseable {
         network.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
                 .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
         shared.workers().close();
-    }
-
-    private static String text(InetSocketAddress address) {
-        return address.getHostString() + ":" + address.getPort();
     }
 
     /** The settings of an endpoint. Not thread-safe. */
@@ -227,12 +226,13 @@ public final class S3Endpoint implements AutoCloseable {
          */
         public S3Endpoint start() throws IOException {
             if (address.isUnresolved()) {
-                throw new IOException("Cannot listen at the S3 address " + text(address) + ": the host is unknown");
+                throw new IOException(
+                        "Cannot listen at the S3 address " + toSocketAddressString(address) + ": the host is unknown");
             }
             if (tlsKey == null && !isInsecure && !address.getAddress().isLoopbackAddress()) {
-                throw new IllegalArgumentException("The S3 address " + text(address) + " is beyond loopback, and has no"
-                        + " TLS: set node.s3.tls.key and node.s3.tls.certificate, or node.s3.insecure = true in a"
-                        + " trusted network (in Java: setTls or setInsecure)");
+                throw new IllegalArgumentException("The S3 address " + toSocketAddressString(address)
+                        + " is beyond loopback, and has no TLS: set node.s3.tls.key and node.s3.tls.certificate, or"
+                        + " node.s3.insecure = true in a trusted network (in Java: setTls or setInsecure)");
             }
             return new S3Endpoint(this, readKeys(), readTls());
         }

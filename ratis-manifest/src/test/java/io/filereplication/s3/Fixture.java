@@ -28,6 +28,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
@@ -55,6 +56,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     volatile Supplier<CompletableFuture<Void>> current = () -> CompletableFuture.completedFuture(null);
     /** Files whose bytes are not here, each with its arrival. */
     final Map<String, CompletableFuture<Void>> absent = new ConcurrentHashMap<>();
+
+    /** The bytes of all files are on their way, and never arrive. */
+    volatile boolean isArriving;
 
     volatile StorageException diskFailure;
 
@@ -104,7 +108,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
-        if (absent.containsKey(entry.path().value())) {
+        if (isArriving || absent.containsKey(entry.path().value())) {
             throw new FileNotLocalException(entry.version(), "not yet");
         }
         return super.open(entry);
@@ -112,6 +116,10 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public synchronized CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+        if (isArriving) {
+            return new CompletableFuture<FileEntry>()
+                    .completeOnTimeout(get(path), timeout.toMillis(), TimeUnit.MILLISECONDS);
+        }
         return absent.getOrDefault(path.value(), CompletableFuture.completedFuture(null))
                 .thenApply(arrived -> {
                     absent.remove(path.value());

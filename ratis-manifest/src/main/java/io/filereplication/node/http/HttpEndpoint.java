@@ -1,12 +1,13 @@
 package io.filereplication.node.http;
 
+import static org.apache.ratis.thirdparty.io.netty.util.NetUtil.toSocketAddressString;
+
 import io.filereplication.Problem;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.node.control.Json;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
-import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
@@ -25,6 +26,7 @@ import org.apache.ratis.thirdparty.io.netty.channel.ChannelInitializer;
 import org.apache.ratis.thirdparty.io.netty.channel.EventLoopGroup;
 import org.apache.ratis.thirdparty.io.netty.channel.SimpleChannelInboundHandler;
 import org.apache.ratis.thirdparty.io.netty.channel.nio.NioEventLoopGroup;
+import org.apache.ratis.thirdparty.io.netty.channel.socket.ChannelInputShutdownEvent;
 import org.apache.ratis.thirdparty.io.netty.channel.socket.SocketChannel;
 import org.apache.ratis.thirdparty.io.netty.channel.socket.nio.NioServerSocketChannel;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.DefaultFullHttpResponse;
@@ -109,17 +111,15 @@ public final class HttpEndpoint implements AutoCloseable {
         this.server = bound.channel();
         if (!bound.isSuccess()) {
             close();
-            throw new IOException(bound.cause().getMessage(), bound.cause());
+            throw new IOException(
+                    "Cannot listen at the HTTP address " + toSocketAddressString(address) + ": "
+                            + bound.cause().getMessage() + ". Stop what uses the port, or choose another",
+                    bound.cause());
         }
     }
 
     private DefaultThreadFactory threads(String name) {
         return new DefaultThreadFactory(node.server().getId() + name, true);
-    }
-
-    /** Returns the default address: {@code port} on loopback. 0 means any free port. */
-    static InetSocketAddress loopback(int port) {
-        return new InetSocketAddress(InetAddress.getLoopbackAddress(), port);
     }
 
     /**
@@ -131,25 +131,14 @@ public final class HttpEndpoint implements AutoCloseable {
     public static HttpEndpoint open(FileReplicationNode node, String groupName, InetSocketAddress address)
             throws IOException {
         if (address.isUnresolved()) {
-            throw new IOException("Cannot listen at the HTTP address " + text(address) + ": the host is unknown");
-        }
-        HttpEndpoint endpoint;
-        try {
-            endpoint = new HttpEndpoint(node, groupName, address);
-        } catch (IOException e) {
             throw new IOException(
-                    "Cannot listen at the HTTP address " + text(address) + ": " + e.getMessage()
-                            + ". Stop what uses the port, or choose another",
-                    e);
+                    "Cannot listen at the HTTP address " + toSocketAddressString(address) + ": the host is unknown");
         }
+        HttpEndpoint endpoint = new HttpEndpoint(node, groupName, address);
         if (!address.getAddress().isLoopbackAddress()) {
-            LOG.warn("{}: metrics are open to everybody who reaches {}", node, address);
+            LOG.warn("{}: metrics are open to everybody who reaches {}", node, toSocketAddressString(address));
         }
         return endpoint;
-    }
-
-    private static String text(InetSocketAddress address) {
-        return address.getHostString() + ":" + address.getPort();
     }
 
     /** The address of the endpoint, with the actual port. */
@@ -167,7 +156,7 @@ public final class HttpEndpoint implements AutoCloseable {
             return now(new Reply(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
         }
         try {
-            return route(new QueryStringDecoder(request.uri()).path(), request.headers())
+            return route(new QueryStringDecoder(request.uri()).rawPath(), request.headers())
                     .exceptionally(this::failed);
         } catch (RuntimeException e) {
             return now(failed(e));
@@ -256,6 +245,7 @@ public final class HttpEndpoint implements AutoCloseable {
             channel.closeFuture().addListener(closed -> connections.remove(channel));
             Future<?> limit = channel.eventLoop().schedule(() -> channel.close(), SECONDS, TimeUnit.SECONDS);
             channel.closeFuture().addListener(closed -> limit.cancel(false));
+            channel.config().setAllowHalfClosure(true);
             channel.pipeline()
                     .addLast(new HttpServerCodec())
                     .addLast(new HttpObjectAggregator(REQUEST_BYTES, true))
@@ -278,6 +268,14 @@ public final class HttpEndpoint implements AutoCloseable {
             reply(request)
                     .thenAccept(reply ->
                             context.writeAndFlush(response(withBody, reply)).addListener(ChannelFutureListener.CLOSE));
+        }
+
+        /** A client may close its side after its request, and still wait for the response. */
+        @Override
+        public void userEventTriggered(ChannelHandlerContext context, Object event) {
+            if (event instanceof ChannelInputShutdownEvent && !hasRequest) {
+                context.close();
+            }
         }
 
         @Override

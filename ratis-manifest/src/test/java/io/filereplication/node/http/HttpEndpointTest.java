@@ -35,6 +35,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The HTTP responses of a real node, also while other clients block their connections. */
 class HttpEndpointTest {
@@ -70,7 +72,7 @@ class HttpEndpointTest {
                     }
                 })
                 .build();
-        endpoint = HttpEndpoint.open(node, "sales", HttpEndpoint.loopback(FreePorts.next()));
+        endpoint = HttpEndpoint.open(node, "sales", new InetSocketAddress("127.0.0.1", FreePorts.next()));
     }
 
     @AfterEach
@@ -244,6 +246,32 @@ class HttpEndpointTest {
     void otherPathsAreNotFound() throws Exception {
         for (String path : List.of("/x", "/metrics/", "/healthz", "/..%2fmetrics", "//metrics")) {
             assertThat(get(path).statusCode()).as(path).isEqualTo(404);
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"/, 200", "/health, 503", "/%zz, 404"})
+    void aClientThatClosesItsSideGetsTheResponse(String path, int status) throws Exception {
+        assertThat(sendAndHalfClose("GET " + path + " HTTP/1.1\r\nHost: a\r\n\r\n"))
+                .startsWith("HTTP/1.1 " + status)
+                .endsWith("\n");
+    }
+
+    @Test
+    void anIncompleteRequestEndsWithItsClient() throws Exception {
+        assertThat(sendAndHalfClose("")).isEmpty();
+        assertThat(sendAndHalfClose("GET / HTTP/1.1\r\nContent-Length: 2\r\n\r\n1"))
+                .isEmpty();
+        assertThat(sendAndHalfClose("GET / HTTP/1.1\r\nHost: a\r\n")).startsWith("HTTP/1.1 400");
+    }
+
+    private String sendAndHalfClose(String request) throws IOException {
+        try (Socket socket =
+                new Socket(endpoint.address().getAddress(), endpoint.address().getPort())) {
+            socket.setSoTimeout((int) TIMEOUT.toMillis());
+            socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
+            socket.shutdownOutput();
+            return new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         }
     }
 
