@@ -77,7 +77,9 @@ public final class TestCertificates {
             extensions.addExtension(Extension.basicConstraints, true, new BasicConstraints(true));
         } else {
             GeneralName[] hosts = {
-                new GeneralName(GeneralName.iPAddress, "127.0.0.1"), new GeneralName(GeneralName.dNSName, "localhost")
+                new GeneralName(GeneralName.iPAddress, "127.0.0.1"),
+                new GeneralName(GeneralName.iPAddress, "::1"),
+                new GeneralName(GeneralName.dNSName, "localhost")
             };
             extensions.addExtension(Extension.subjectAlternativeName, false, new GeneralNames(hosts));
         }

@@ -36,6 +36,11 @@ public final class RaftIds {
         return new GroupId(id.getUuid());
     }
 
+    /** Returns the host of a peer's {@code host:port}, without a lookup. An IPv6 address keeps its brackets. */
+    public static String host(String address) {
+        return address.substring(0, Math.max(0, address.lastIndexOf(':')));
+    }
+
     /** Returns true if {@code peer} is to be a listener. In a configuration, the list that has the peer decides instead. */
     public static boolean isListener(RaftPeer peer) {
         return peer.getStartupRole() == RaftPeerRole.LISTENER;

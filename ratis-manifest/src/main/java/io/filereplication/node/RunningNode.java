@@ -28,6 +28,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 import java.util.function.ObjIntConsumer;
 import java.util.function.Supplier;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -153,11 +154,11 @@ public final class RunningNode implements AutoCloseable {
                     s3.newBuilder(node.files()).setReplyListener(counter).start());
             node.group().addProblemSource(Problem.Code.S3_KEYS_REJECTED, endpoint::problem);
             LOG.info(
-                    "{}: serves S3 at {}://{}:{}",
+                    "{}: serves S3 at {}://{}",
                     node,
                     s3.tlsKey() == null ? "http" : "https",
-                    s3.address().getHostString(),
-                    endpoint.address().getPort());
+                    NetUtil.toSocketAddressString(
+                            s3.address().getHostString(), endpoint.address().getPort()));
         }
         InetSocketAddress address = settings.http();
         if (address != null) {
@@ -168,7 +169,7 @@ public final class RunningNode implements AutoCloseable {
                 "{}: answers commands at {}, HTTP {}",
                 node,
                 settings.socket(),
-                http == null ? "off" : "at " + http.getAddress().getHostAddress() + ":" + http.getPort());
+                http == null ? "off" : "at " + NetUtil.toSocketAddressString(http));
     }
 
     /** The reason why this node cannot work again without a restart; empty if it works or may recover. */

@@ -31,6 +31,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
@@ -253,8 +254,7 @@ final class NodeChecks {
     private static String listening(String otherwise, @Nullable String host, int port) {
         InetSocketAddress address = NetUtils.createSocketAddr(otherwise);
         String listened = host == null || host.isEmpty() ? address.getHostString() : host;
-        boolean needsBrackets = listened.contains(":") && !listened.startsWith("[");
-        return (needsBrackets ? "[" + listened + "]" : listened) + ":" + (port > 0 ? port : address.getPort());
+        return listenAddress(listened, port > 0 ? port : address.getPort());
     }
 
     /**
@@ -335,12 +335,12 @@ final class NodeChecks {
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
         int adminPort = GrpcConfigKeys.Admin.port(properties);
         if (adminPort > 0 && adminPort != raftPort) {
-            String address = anyOr(GrpcConfigKeys.Admin.host(properties)) + ":" + adminPort;
+            String address = listenAddress(GrpcConfigKeys.Admin.host(properties), adminPort);
             ports.add(new Port("admin address", address, either(GrpcConfigKeys.Admin.tlsConf(parameters), grpc)));
         }
         int clientPort = GrpcConfigKeys.Client.port(properties);
         if (clientPort > 0 && clientPort != raftPort) {
-            String address = anyOr(GrpcConfigKeys.Client.host(properties)) + ":" + clientPort;
+            String address = listenAddress(GrpcConfigKeys.Client.host(properties), clientPort);
             ports.add(new Port("client address", address, either(GrpcConfigKeys.Client.tlsConf(parameters), grpc)));
         }
         return ports;
@@ -350,8 +350,9 @@ final class NodeChecks {
         return ofPort != null ? ofPort : otherwise;
     }
 
-    private static String anyOr(@Nullable String host) {
-        return host == null || host.isEmpty() ? "0.0.0.0" : host;
+    /** Joins the host and the port of Ratis's settings. There, an IPv6 address may lack its brackets, and no host means every interface. */
+    private static String listenAddress(@Nullable String host, int port) {
+        return NetUtil.toSocketAddressString(host == null || host.isEmpty() ? "0.0.0.0" : host, port);
     }
 
     private static boolean isLoopback(String address) {
@@ -367,9 +368,9 @@ final class NodeChecks {
         RaftPeer listening = RaftPeer.newBuilder()
                 .setId("self")
                 .setAddress(
-                        anyOr(GrpcConfigKeys.Server.host(properties)) + ":" + GrpcConfigKeys.Server.port(properties))
-                .setDataStreamAddress(anyOr(NettyConfigKeys.DataStream.host(properties)) + ":"
-                        + NettyConfigKeys.DataStream.port(properties))
+                        listenAddress(GrpcConfigKeys.Server.host(properties), GrpcConfigKeys.Server.port(properties)))
+                .setDataStreamAddress(listenAddress(
+                        NettyConfigKeys.DataStream.host(properties), NettyConfigKeys.DataStream.port(properties)))
                 .build();
         List<Port> ports = ports(listening, properties, parameters);
         for (Port port : ports) {

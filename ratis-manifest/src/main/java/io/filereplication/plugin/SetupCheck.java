@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.InitialPeers;
@@ -40,6 +41,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -448,7 +450,7 @@ final class SetupCheck {
         InetSocketAddress raft = NetUtils.createSocketAddr(member.getAddress());
         InetSocketAddress actual = server.getDataStreamServerRpc().getInetSocketAddress();
         String mismatch = "The members fetch the files of peer " + member.getId() + " at " + published
-                + ", but its server listens at " + NetUtils.address2String(actual) + ": set ";
+                + ", but its server listens at " + NetUtil.toSocketAddressString(actual) + ": set ";
         if (wanted.equals(raft)) {
             findings.mistakes.add("The data stream address " + published + " of peer " + member.getId()
                     + " is its Raft address: call setDataStreamAddress with the port " + actual.getPort());
@@ -469,9 +471,9 @@ final class SetupCheck {
                     + ", unless the members resolve that name to another address");
         }
         if (isLocalOnly(wanted) && !raft.isUnresolved() && !isLocalOnly(raft)) {
-            findings.doubts.add(
-                    "Members on other machines cannot use the data stream address " + published + " of peer "
-                            + member.getId() + ": call setDataStreamAddress with the host " + raft.getHostString());
+            findings.doubts.add("Members on other machines cannot use the data stream address " + published
+                    + " of peer " + member.getId() + ": call setDataStreamAddress with the host "
+                    + RaftIds.host(member.getAddress()));
         }
     }
 

@@ -5,6 +5,7 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -182,7 +183,7 @@ final class DataStreamConnection {
      * all connections share, and Java would do a reverse DNS lookup for an IP address there.
      */
     private static void avoidReverseLookup(String address) {
-        String host = address.substring(0, Math.max(0, address.lastIndexOf(':')));
+        String host = RaftIds.host(address);
         if (host.startsWith("[") || NetUtil.isValidIpV4Address(host)) {
             NetUtils.StaticResolution.put(host, host);
         }

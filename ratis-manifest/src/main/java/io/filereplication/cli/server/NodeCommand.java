@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -87,9 +88,7 @@ public final class NodeCommand implements Callable<Integer> {
                     .println(settings.self().getId() + " is up: Raft at "
                             + settings.self().getAddress() + ", files at "
                             + settings.self().getDataStreamAddress()
-                            + (address == null
-                                    ? ""
-                                    : ", HTTP at " + address.getAddress().getHostAddress() + ":" + address.getPort())
+                            + (address == null ? "" : ", HTTP at " + NetUtil.toSocketAddressString(address))
                             + ", commands with --dir " + options.directory());
             streams.out().flush();
             while (!terminated.await(1, TimeUnit.SECONDS)) {

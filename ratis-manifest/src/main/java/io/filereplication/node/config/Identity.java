@@ -2,6 +2,7 @@ package io.filereplication.node.config;
 
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -71,7 +72,7 @@ final class Identity {
      */
     static @Nullable RaftPeer find(List<RaftPeer> peers, Set<String> names) {
         List<RaftPeer> found = peers.stream()
-                .filter(peer -> names.stream().anyMatch(name -> isSame(host(peer), name)))
+                .filter(peer -> names.stream().anyMatch(name -> isSame(RaftIds.host(peer.getAddress()), name)))
                 .toList();
         if (found.isEmpty()) {
             found = peers.stream()
@@ -80,10 +81,6 @@ final class Identity {
                     .toList();
         }
         return found.size() == 1 ? found.get(0) : null;
-    }
-
-    private static String host(RaftPeer peer) {
-        return peer.getAddress().substring(0, peer.getAddress().lastIndexOf(':'));
     }
 
     /** Either name can have a domain that the other lacks. */

@@ -7,6 +7,7 @@ import java.net.URI;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,7 +31,6 @@ public final class PeerText {
 
     private static final Pattern ADDRESS =
             Pattern.compile("(\\[[^\\]]+\\]|[^:\\[\\]]+)(?::(\\d{1,9}))?(?::(\\d{1,9}))?");
-    private static final Pattern IPV6_AND_PORTS = Pattern.compile("([0-9a-fA-F]*:[0-9a-fA-F:.]*):(\\d+:\\d+)");
     static final int MAX_PORT = 65_535;
 
     /** Far above the longest id and host name. */
@@ -74,8 +74,8 @@ public final class PeerText {
         }
         return RaftPeer.newBuilder()
                 .setId(id(member.group(1)).value())
-                .setAddress(address.host() + ":" + fixed(what, address.raftPort()))
-                .setDataStreamAddress(address.host() + ":" + fixed(what, address.streamPort()))
+                .setAddress(NetUtil.toSocketAddressString(address.host(), fixed(what, address.raftPort())))
+                .setDataStreamAddress(NetUtil.toSocketAddressString(address.host(), fixed(what, address.streamPort())))
                 .build();
     }
 
@@ -108,17 +108,12 @@ public final class PeerText {
     static Address address(String what, String text) throws CommandFailure {
         String typed = SettingText.plain(text);
         requireShort(typed);
-        Matcher bare = IPV6_AND_PORTS.matcher(typed);
-        if (bare.matches()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    what + " has an IPv6 address without brackets: write [" + bare.group(1) + "]:" + bare.group(2));
-        }
         Matcher parts = ADDRESS.matcher(typed);
         if (!parts.matches()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    what + " has no valid address: write HOST:RAFT_PORT:STREAM_PORT, such as 127.0.0.1:6001:6002");
+                    what
+                            + " has no valid address: write HOST:RAFT_PORT:STREAM_PORT, such as 127.0.0.1:6001:6002. An IPv6 address needs brackets: [::1]:6001:6002");
         }
         String host = parts.group(1).strip();
         if (!isHost(host)) {

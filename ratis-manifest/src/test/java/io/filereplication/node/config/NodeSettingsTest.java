@@ -221,7 +221,8 @@ class NodeSettingsTest {
         "n1=h:1:1, two different ports",
         "n1=h:1, needs two ports",
         "n1=h, needs two ports",
-        "n1=::1:6001:6002, [::1]:6001:6002",
+        "n1=::1:6001:6002, needs brackets: [::1]:6001:6002",
+        "n1=fd00::1:2, needs brackets",
         "n1:h:1:2, is not a member"
     })
     void aWrongMemberIsRejectedWithItsReason(String member, String reason) {
