@@ -50,6 +50,7 @@
     <aws-sdk.version>2.61.4</aws-sdk.version>
     <duckdb.version>1.5.6.0</duckdb.version>
     <jackson.version>2.19.2</jackson.version>
+    <jimfs.version>1.3.1</jimfs.version>
     <junit.version>6.1.3</junit.version>
     <kubernetes-model.version>7.4.0</kubernetes-model.version>
     <rocksdb.version>11.8.1</rocksdb.version>
@@ -228,6 +229,11 @@
         <scope>import</scope>
       </dependency>
       <dependency>
+        <groupId>com.google.jimfs</groupId>
+        <artifactId>jimfs</artifactId>
+        <version>${jimfs.version}</version>
+      </dependency>
+      <dependency>
         <groupId>com.tngtech.archunit</groupId>
         <artifactId>archunit</artifactId>
         <version>${archunit.version}</version>
@@ -291,6 +297,11 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.google.jimfs</groupId>
+      <artifactId>jimfs</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>

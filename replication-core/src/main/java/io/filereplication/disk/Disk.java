@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -54,6 +55,38 @@ public interface Disk extends AutoCloseable {
 
     /** Lets the readers of published files read a file that another program wrote, and the directories above it. */
     default void admitReaders(String name) throws StorageException {}
+
+    /**
+     * Returns a function that gives equal results for <em>twins</em>, or null if this disk has none. Twins are names that the disk takes for
+     * the same, such as {@code A} and {@code a} on a Mac. The function may miss some, because each file system has its own tables.
+     */
+    default @Nullable UnaryOperator<String> folding() {
+        return null;
+    }
+
+    /**
+     * Finds the first segment of {@code name} that exists only as a twin, such as {@code a/B} for {@code a/b/c}. Returns null if there is
+     * none, and the requested spelling if {@link #folding} misses the stored one.
+     *
+     * @param listed caches the listings until a name is deleted: each stored name, by itself and by its folded form
+     */
+    default @Nullable String twinOf(String name, Map<String, String> listed) throws StorageException {
+        UnaryOperator<String> fold = folding();
+        if (fold == null || name.isEmpty()) {
+            return null;
+        }
+        String directory = Names.directoryOf(name);
+        String above = twinOf(directory, listed);
+        if (above != null || name.equals(listed.get(name)) || stat(name) == null) {
+            return above;
+        }
+        for (String last : listed.containsKey(fold.apply(name)) ? List.<String>of() : list(directory)) {
+            String stored = directory.isEmpty() ? last : directory + "/" + last;
+            listed.put(stored, stored);
+            listed.putIfAbsent(fold.apply(stored), stored);
+        }
+        return name.equals(listed.get(name)) ? null : listed.getOrDefault(fold.apply(name), name);
+    }
 
     /** Returns true if the file has more than one hard link. */
     boolean hasSecondName(String name) throws StorageException;

@@ -7,9 +7,11 @@ import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
-import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.text.Normalizer;
 import java.util.Locale;
+import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /** Validates a storage root at startup. A failed check throws an exception that gives the reason in one sentence. */
@@ -18,8 +20,6 @@ final class LocalChecks {
     static final int PLATFORM_PATH_BYTES = 4_096;
     /** Maximum length of the root in bytes. Every valid path still fits below such a root. */
     static final int MAX_ROOT_BYTES = PLATFORM_PATH_BYTES - 1 - 1 - FilePath.MAX_BYTES;
-
-    private static final String PROBE_PREFIX = "Probe-\u00e9\u4e2d-";
 
     private LocalChecks() {}
 
@@ -49,25 +49,36 @@ final class LocalChecks {
         }
     }
 
-    /** Creates a file with a name of maximum length and non-ASCII letters, and checks that the file system keeps the name unchanged. */
-    static void names(Path directory) throws StorageException {
-        int room = FilePath.MAX_SEGMENT_BYTES - PROBE_PREFIX.getBytes(StandardCharsets.UTF_8).length;
-        String name = PROBE_PREFIX + "x".repeat(room);
-        Path probe = null;
+    /** Checks that the file system keeps names unchanged and allows the longest. Returns {@link Disk#folding}, and warns unless that is null. */
+    static @Nullable UnaryOperator<String> names(Path directory, Consumer<String> warnings) throws StorageException {
+        // Only ASCII, because ZFS counts the length of the normalized name.
+        var unused = probe(directory, "x".repeat(FilePath.MAX_SEGMENT_BYTES), "y");
+        boolean foldsCase = probe(directory, "Probe", "probe");
+        boolean normalizes = probe(directory, "probe-\u00e9\u4e2d", "probe-e\u0301\u4e2d");
+        if (!foldsCase && !normalizes) {
+            return null;
+        }
+        warnings.accept("the file system of " + directory.getParent() + " ignores "
+                + (!normalizes ? "case" : foldsCase ? "case and Unicode normalization" : "Unicode normalization")
+                + " in names: a path is blocked on this node while one of its segments exists under another spelling");
+        return name -> {
+            String cased = foldsCase ? name.toLowerCase(Locale.ROOT) : name;
+            return normalizes ? Normalizer.normalize(cased, Normalizer.Form.NFC) : cased;
+        };
+    }
+
+    /** Creates the file {@code name} for a moment, and returns true if {@code other} exists meanwhile. */
+    private static boolean probe(Path directory, String name, String other) throws StorageException {
         try {
-            probe = Files.write(directory.resolve(name), new byte[0]);
-            boolean exact;
+            Path probe = Files.write(directory.resolve(name), new byte[0]);
             try (var listed = Files.list(directory)) {
-                exact = listed.anyMatch(path -> path.getFileName().toString().equals(name));
-            }
-            if (!exact) {
-                throw new StorageException("The file system of " + directory
-                        + " changes file names; use a file system that keeps names unchanged");
-            }
-            if (Files.exists(directory.resolve(name.toLowerCase(Locale.ROOT)), LinkOption.NOFOLLOW_LINKS)) {
-                throw new StorageException(
-                        "The file system of " + directory
-                                + " does not distinguish upper case and lower case, so two files could become one; use a case-sensitive file system");
+                if (listed.noneMatch(path -> path.getFileName().toString().equals(name))) {
+                    throw new StorageException("The file system of " + directory
+                            + " changes file names; use a file system that keeps names unchanged");
+                }
+                return Files.exists(directory.resolve(other));
+            } finally {
+                Files.deleteIfExists(probe);
             }
         } catch (IOException | InvalidPathException e) {
             throw new StorageException(
@@ -75,10 +86,6 @@ final class LocalChecks {
                             + "; use a file system that allows names of " + FilePath.MAX_SEGMENT_BYTES
                             + " bytes in UTF-8",
                     e);
-        } finally {
-            if (probe != null) {
-                remove(probe);
-            }
         }
     }
 
@@ -87,21 +94,13 @@ final class LocalChecks {
 
     /** Creates a file to find the user, because Java does not know the id of a user without a name. */
     static User user(Path directory) throws IOException {
-        Path probe = Files.write(directory.resolve(PROBE_PREFIX + "owner"), new byte[0]);
+        Path probe = Files.write(directory.resolve("probe-owner"), new byte[0]);
         try {
             return new User(
                     (Integer) Files.getAttribute(probe, "unix:uid"),
                     Files.getOwner(probe).getName());
         } finally {
             Files.deleteIfExists(probe);
-        }
-    }
-
-    private static void remove(Path probe) throws StorageException {
-        try {
-            Files.deleteIfExists(probe);
-        } catch (IOException e) {
-            throw new StorageException("Cannot delete " + probe, e);
         }
     }
 }

@@ -40,6 +40,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.StampedLock;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -78,6 +79,7 @@ public final class LocalDisk implements Disk {
     private final FileStore store;
     private final RootLock lock;
     private final LocalChecks.User user;
+    private final @Nullable UnaryOperator<String> folding;
     private final String notDirectory;
     private final ReadAccess readers;
     private final Consumer<String> warnings;
@@ -86,19 +88,14 @@ public final class LocalDisk implements Disk {
             Stream.generate(StampedLock::new).limit(NAMING_LOCKS).toList();
     private volatile boolean closed;
 
-    private LocalDisk(
-            Path root,
-            FileIdentity identity,
-            FileStore store,
-            RootLock lock,
-            LocalChecks.User user,
-            ReadAccess readers,
-            Consumer<String> warnings) {
+    private LocalDisk(Path root, FileIdentity identity, RootLock lock, ReadAccess readers, Consumer<String> warnings)
+            throws IOException, StorageException {
         this.root = root;
         this.identity = identity;
-        this.store = store;
+        this.store = Files.getFileStore(root);
         this.lock = lock;
-        this.user = user;
+        this.folding = LocalChecks.names(place(Names.OWN), warnings);
+        this.user = LocalChecks.user(place(Names.OWN));
         this.notDirectory = reasonBelow(place(LOCK));
         this.readers = readers;
         this.warnings = warnings;
@@ -108,13 +105,13 @@ public final class LocalDisk implements Disk {
      * Opens the storage root {@code directory}. Creates it if it does not exist.
      *
      * @throws StorageException if the root is not usable: another process uses it ({@link StorageException.Kind#BUSY}), the longest path would not fit, file names
-     *     are not UTF-8, or the file system ignores upper and lower case
+     *     are not UTF-8, or the file system changes them
      */
     public static LocalDisk open(Path directory) throws StorageException {
         return open(directory, ReadAccess.UMASK, warning -> {});
     }
 
-    /** Like {@link #open(Path)}. {@code readers} may read each file that gets a path; {@code warnings} hears of the first failure to admit them. */
+    /** Like {@link #open(Path)}. {@code readers} may read each file that gets a path; {@code warnings} hears of the first failure to admit them, and of {@link #folding}. */
     public static LocalDisk open(Path directory, ReadAccess readers, Consumer<String> warnings)
             throws StorageException {
         RootLock lock = null;
@@ -136,9 +133,7 @@ public final class LocalDisk implements Disk {
                         "Storage root " + root + " is in use by another process, or by this one already; "
                                 + "every group needs a root of its own");
             }
-            LocalChecks.names(own);
-            LocalDisk disk = new LocalDisk(
-                    root, identity, Files.getFileStore(root), lock, LocalChecks.user(own), readers, warnings);
+            LocalDisk disk = new LocalDisk(root, identity, lock, readers, warnings);
             lock = null;
             return disk;
         } catch (IOException e) {
@@ -222,6 +217,12 @@ public final class LocalDisk implements Disk {
             } else {
                 writable.add(directory);
             }
+        }
+        if (folding != null && !place(name).toString().endsWith(name)) {
+            // Java 17 on macOS composes the names that it lists, so the file would seem to be its own twin.
+            throw new StorageException(
+                    StorageException.Kind.IN_THE_WAY,
+                    "Java changes the spelling of " + name + ": use Unicode's form NFC");
         }
         if (UNUSUAL.matcher(name).find() && isFree(name)) {
             for (String segment : name.split("/", -1)) {
@@ -418,6 +419,11 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
+    public @Nullable UnaryOperator<String> folding() {
+        return folding;
+    }
+
+    @Override
     public boolean hasSecondName(String name) throws StorageException {
         try {
             return Files.getAttribute(place(name), "unix:nlink", LinkOption.NOFOLLOW_LINKS) instanceof Number links
@@ -574,17 +580,14 @@ public final class LocalDisk implements Disk {
             }
             Files.createDirectory(target);
             made = true;
-            Set<Path> directories = new HashSet<>();
+            Set<String> directories = new HashSet<>();
             for (Map.Entry<String, String> each : links.entrySet()) {
-                Path link = target.resolve(each.getKey());
-                if (directories.add(link.getParent())) {
-                    Files.createDirectories(link.getParent());
-                }
-                Files.createLink(link, place(each.getValue()));
+                Files.createLink(Trees.createParents(target, each.getKey(), directories), place(each.getValue()));
             }
             whole = true;
         } catch (FileAlreadyExistsException e) {
-            throw new StorageException(target + " exists already: a view needs a new directory", e);
+            throw new StorageException(
+                    made ? Trees.twin(e.getFile()) : target + " exists already: a view needs a new directory", e);
         } catch (NoSuchFileException e) {
             throw new StorageException(
                     e.getFile() + " does not exist: "

@@ -7,9 +7,10 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Walks and deletes directory trees. Follows no link, and keeps no list in memory. Each method blocks. */
+/** Fills, walks and deletes directory trees. Follows no link, and keeps no list in memory. Each method blocks. */
 public final class Trees {
     private Trees() {}
 
@@ -38,6 +39,24 @@ public final class Trees {
                 return FileVisitResult.CONTINUE;
             }
         });
+    }
+
+    /**
+     * Creates the directories above {@code name} in a new tree, except those in {@code created}, and returns the place of the file. Fails if
+     * one exists, because it is then the {@linkplain Disk#folding twin} of another.
+     */
+    public static Path createParents(Path tree, String name, Set<String> created) throws IOException {
+        String directory = Names.directoryOf(name);
+        if (!directory.isEmpty() && created.add(directory)) {
+            Files.createDirectory(createParents(tree, directory, created));
+        }
+        return tree.getFileSystem().getPath(tree.toString(), name); // on Windows, resolve would obey a drive letter
+    }
+
+    /** Explains why {@code place} cannot be created although nothing has exactly this name. */
+    public static String twin(Object place) {
+        return place
+                + " exists under another spelling, which its disk takes for the same name: rename or delete one of the two";
     }
 
     /** Deletes as much of the tree as possible, and then throws the first failure. A missing tree is no failure. */

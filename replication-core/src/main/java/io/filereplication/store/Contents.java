@@ -17,6 +17,7 @@ import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Presence;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
@@ -297,12 +298,12 @@ final class Contents {
 
     // Files at their paths.
 
-    /** Returns the object at {@code path}, or null if a directory above it is a symbolic link or a mount point. */
+    /** Returns the object at {@code path}, or null if a directory above it is a symbolic link or a mount point, or the object is a twin. */
     @Nullable
     Seen stat(FilePath path, @Nullable PublishedFile known) throws StorageException {
         Seen seen = disk.stat(path.value());
         boolean isKnown = known != null && known.isStill(seen);
-        return seen == null || isKnown || isReachable(path) ? seen : null;
+        return seen == null || isKnown || (isReachable(path) && !hasTwin(path, new HashMap<>())) ? seen : null;
     }
 
     private boolean isReachable(FilePath path) throws StorageException {
@@ -316,20 +317,28 @@ final class Contents {
         return true;
     }
 
+    /** See {@link Disk#twinOf}. A published file that is unchanged needs no listing. */
+    boolean hasTwin(FilePath path, Map<String, String> listed) throws StorageException {
+        PublishedFile known = disk.folding() == null ? null : journal.get(path);
+        boolean isKnown = known != null && !known.isDoubted() && known.isStill(disk.stat(path.value()));
+        return !isKnown && disk.twinOf(path.value(), listed) != null;
+    }
+
     /** Opens the file at {@code path}, or returns null if there is none. */
     Disk.@Nullable Reader open(FilePath path) throws StorageException {
-        return isReachable(path) ? disk.read(path.value()) : null;
+        return open(path, new HashMap<>(), new HashMap<>());
     }
 
     /** Like {@link #open(FilePath)}, for many files. {@code directories} remembers which directories can be reached. */
-    Disk.@Nullable Reader open(FilePath path, Map<String, Boolean> directories) throws StorageException {
+    Disk.@Nullable Reader open(FilePath path, Map<String, Boolean> directories, Map<String, String> listed)
+            throws StorageException {
         String directory = Names.directoryOf(path.value());
         Boolean known = directories.get(directory);
         if (known == null) {
             known = isReachable(path);
             directories.put(directory, known);
         }
-        return known ? disk.read(path.value()) : null;
+        return known && !hasTwin(path, listed) ? disk.read(path.value()) : null;
     }
 
     /** Fsyncs a file that another program has written, and all its parent directories. */

@@ -190,7 +190,7 @@ final class Publisher {
             try {
                 Switch.Given next =
                         new Switch.Given(new PublishedFile(newest(file.entry), file.shownStamp(), false), file.name);
-                names.give(next);
+                names.give(next, true, path -> !taken.isEmpty() && manifest.get(path) == null);
                 given.put(file, next);
             } catch (StorageException e) {
                 file.outcome = Outcome.failed(e);

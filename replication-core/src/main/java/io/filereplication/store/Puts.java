@@ -386,7 +386,9 @@ final class Puts {
         try {
             Map<String, Boolean> reachable = new ConcurrentHashMap<>();
             Set<String> writable = ConcurrentHashMap.newKeySet();
-            parts.host().scheduler().forEach(files, file -> file.attempt(() -> file.read(max, reachable, writable)));
+            Map<String, String> listed = new ConcurrentHashMap<>();
+            var scheduler = parts.host().scheduler();
+            scheduler.forEach(files, file -> file.attempt(() -> file.read(max, reachable, listed, writable)));
             Map<String, Optional<StorageException>> synced = new HashMap<>();
             files.forEach(file -> file.attempt(() -> file.keep(synced)));
             syncNames(files);
@@ -464,12 +466,12 @@ final class Puts {
         }
 
         /** Hashes the file and makes its bytes durable. */
-        void read(int maxConcurrent, Map<String, Boolean> reachable, Set<String> writable)
+        void read(int maxConcurrent, Map<String, Boolean> reachable, Map<String, String> listed, Set<String> writable)
                 throws StorageException, InterruptedException {
             beginPut(maxConcurrent);
             isCounted = true;
             Hashed hashed;
-            try (Disk.Reader in = open(reachable)) {
+            try (Disk.Reader in = open(reachable, listed)) {
                 if (in == null) {
                     throw new StorageException("File " + path + " does not exist in the storage root");
                 }
@@ -485,9 +487,10 @@ final class Puts {
             found = hashed;
         }
 
-        private Disk.@Nullable Reader open(Map<String, Boolean> reachable) throws StorageException {
+        private Disk.@Nullable Reader open(Map<String, Boolean> reachable, Map<String, String> listed)
+                throws StorageException {
             try {
-                return contents.open(path, reachable);
+                return contents.open(path, reachable, listed);
             } catch (StorageException e) {
                 disk.requireOwn(path.value());
                 throw e;

@@ -25,6 +25,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -239,7 +240,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public boolean exists(FilePath path) throws StorageException {
-        Seen seen = disk.stat(path.value());
+        Seen seen = contents.stat(path, journal.get(path));
         return seen != null && seen.isFile();
     }
 
@@ -745,7 +746,7 @@ public final class Store implements LocalFiles {
             Map<String, String> links = new LinkedHashMap<>();
             for (FileEntry file : files) {
                 String source = file.path().value();
-                if (!journal.has(file)) {
+                if (!journal.has(file) || contents.hasTwin(file.path(), new HashMap<>())) {
                     Kept copy = kept.use(Names.of(file));
                     if (copy == null) {
                         return false;

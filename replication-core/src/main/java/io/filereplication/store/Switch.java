@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -41,6 +43,8 @@ import org.slf4j.LoggerFactory;
  * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
  * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
  * read.
+ *
+ * <p>A path is blocked while one of its segments has a {@linkplain Disk#folding twin} on the disk that this switch does not remove.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -65,6 +69,12 @@ final class Switch {
     private final Map<String, Boolean> directories = new HashMap<>();
     /** Cache: the directories in which this process may change names. */
     private final Set<String> writable = new HashSet<>();
+    /** Cache for {@link Disk#twinOf}. */
+    private final Map<String, String> listed = new HashMap<>();
+    /** Cache: true if this switch removes the twin. */
+    private final Map<String, Boolean> twins = new HashMap<>();
+    /** The given paths and their directories, by their folded form. */
+    private final Map<String, String> spellings = new HashMap<>();
 
     private final Map<String, StorageException> refusals = new HashMap<>();
 
@@ -146,32 +156,68 @@ final class Switch {
     }
 
     /**
-     * Adds a file that gets its path.
+     * Adds a file that gets its path. Call {@link #take} first.
      *
+     * @param isNew false during recovery: the journal already has the switch, so it is too late to check that the path can be changed
+     * @param isDeleted tests if the manifest no longer has a path
      * @throws StorageException if the path is blocked; the file is then not added
      */
-    void give(Given file) throws StorageException {
-        give(file, true);
-    }
-
-    /**
-     * {@code isNew} is false during recovery: the journal already has the switch, so it is too late to check that the path can be changed.
-     */
-    private void give(Given file, boolean isNew) throws StorageException {
+    void give(Given file, boolean isNew, Predicate<FilePath> isDeleted) throws StorageException {
         FilePath path = file.file.path();
         List<Old> inTheWay = new ArrayList<>();
         List<String> above = new ArrayList<>();
-        if (reach(path, inTheWay)) {
+        String twin = disk.twinOf(path.value(), listed);
+        if (twin != null) {
+            removeTwin(twin, path, isDeleted);
+        } else if (reach(path, inTheWay)) {
             statTarget(file, inTheWay, above);
         }
         if (isNew && !file.isThere) {
             requireChangeable(path);
+        }
+        UnaryOperator<String> fold = disk.folding();
+        for (String name = path.value(); fold != null && !name.isEmpty(); name = Names.directoryOf(name)) {
+            String first = spellings.putIfAbsent(fold.apply(name), name);
+            if (first != null && !first.equals(name)) {
+                throw blockedByTwin(first, path);
+            }
         }
         journal.inTheWayOf(path).forEach(other -> take(other.path()));
         inTheWay.forEach(other -> old.putIfAbsent(other.name, other));
         emptied.addAll(above);
         file.replaced = journal.get(path);
         given.add(file);
+    }
+
+    /**
+     * Throws unless this switch can remove all files of the twin. A switch that removes files anyway also takes those that another change has
+     * deleted, because two changes that each rename a part of one directory would otherwise wait for each other forever.
+     */
+    private void removeTwin(String twin, FilePath path, Predicate<FilePath> isDeleted) throws StorageException {
+        if (!taken.isEmpty() && twins.putIfAbsent(twin, false) == null) {
+            List<Old> files = new ArrayList<>();
+            List<String> above = new ArrayList<>();
+            findFiles(twin, path, files, above);
+            Predicate<FilePath> mayGo = isDeleted.or(taken::contains);
+            if (files.stream().allMatch(file -> file.ours != null && mayGo.test(file.ours.path()))) {
+                files.forEach(file -> take(FilePath.of(file.name)));
+                emptied.addAll(above);
+                twins.put(twin, true);
+            }
+        }
+        if (!twins.getOrDefault(twin, false)) {
+            throw blockedByTwin(twin, path);
+        }
+    }
+
+    private static StorageException blockedByTwin(String twin, FilePath path) {
+        String why = ", because this disk ignores the difference in spelling: rename or delete one of the two";
+        return new StorageException(StorageException.Kind.IN_THE_WAY, twin + " blocks " + path + why);
+    }
+
+    /** Returns the object that has exactly this path, or null. A moved file has the same stamp under both spellings. */
+    private @Nullable Seen statExactly(FilePath path) throws StorageException {
+        return disk.twinOf(path.value(), listed) == null ? disk.stat(path.value()) : null;
     }
 
     /** Throws if the file system would reject a change of this path. */
@@ -217,34 +263,27 @@ final class Switch {
                     inTheWay.add(new Old(path.value(), seen, former.find(path, seen), true));
                 }
             }
-            case DIRECTORY -> findFilesBelow(path.value(), path, inTheWay, above);
-            case OTHER -> throw inTheWay(path.value(), path);
+            case DIRECTORY, OTHER -> findFiles(path.value(), path, inTheWay, above);
         }
     }
 
-    private void findFilesBelow(String directory, FilePath path, List<Old> inTheWay, List<String> above)
-            throws StorageException {
-        above.add(directory);
-        for (String name : disk.list(directory)) {
-            String below = directory + "/" + name;
-            Seen seen = disk.stat(below);
-            if (seen == null && mayBeUndecoded(name)) {
-                throw new StorageException(
-                        StorageException.Kind.IN_THE_WAY,
-                        below + " has a name that is not UTF-8, and blocks " + path + ": move it away");
+    /** Adds the files and directories at and below {@code name}, which stands in the way of {@code path}. */
+    private void findFiles(String name, FilePath path, List<Old> files, List<String> above) throws StorageException {
+        Seen seen = disk.stat(name);
+        if (seen == null && mayBeUndecoded(name)) {
+            throw new StorageException(
+                    StorageException.Kind.IN_THE_WAY,
+                    name + " has a name that is not UTF-8, and blocks " + path + ": move it away");
+        } else if (seen != null && seen.isFile()) {
+            FilePath other = pathOf(name);
+            files.add(new Old(name, seen, other == null ? null : former.find(other, seen), false));
+        } else if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
+            above.add(name);
+            for (String below : disk.list(name)) {
+                findFiles(name + "/" + below, path, files, above);
             }
-            if (seen == null) {
-                continue;
-            }
-            switch (seen.kind()) {
-                case FILE -> {
-                    FilePath other = pathOf(below);
-                    PublishedFile ours = other == null ? null : former.find(other, seen);
-                    inTheWay.add(new Old(below, seen, ours, false));
-                }
-                case DIRECTORY -> findFilesBelow(below, path, inTheWay, above);
-                case OTHER -> throw inTheWay(below, path);
-            }
+        } else if (seen != null) {
+            throw inTheWay(name, path);
         }
     }
 
@@ -277,7 +316,7 @@ final class Switch {
     private Map<FilePath, Seen> findTaken() throws StorageException {
         Map<FilePath, Seen> others = new LinkedHashMap<>();
         for (FilePath path : taken) {
-            Seen seen = disk.stat(path.value());
+            Seen seen = statExactly(path);
             PublishedFile ours = seen != null && seen.isFile() ? former.find(path, seen) : null;
             if (seen != null && ours != null) {
                 old.put(path.value(), new Old(path.value(), seen, ours, false));
@@ -380,12 +419,10 @@ final class Switch {
                         .filter(file -> file.isStill(seen))
                         .reduce((older, newer) -> newer)
                         .orElse(null));
+        before.keySet().stream().filter(path -> journal.get(path) == null).forEach(last::take);
         for (Map.Entry<FilePath, List<PublishedFile>> versions : before.entrySet()) {
-            FilePath path = versions.getKey();
-            PublishedFile file = journal.get(path);
-            if (file == null) {
-                last.take(path);
-            } else {
+            PublishedFile file = journal.get(versions.getKey());
+            if (file != null) {
                 last.giveAgain(file, versions.getValue());
             }
         }
@@ -397,13 +434,13 @@ final class Switch {
     }
 
     private void giveAgain(PublishedFile file, List<PublishedFile> versions) throws StorageException {
-        Seen seen = disk.stat(file.path().value());
+        Seen seen = statExactly(file.path());
         if (file.isStill(seen)) {
             return;
         }
         if (kept.recognise(file)) {
             try {
-                give(new Given(file, Names.of(file.entry())), false);
+                give(new Given(file, Names.of(file.entry())), false, path -> false);
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.IN_THE_WAY) {
                     // Fail the start: the file at the path may be one that this node published, and could not be
@@ -471,6 +508,7 @@ final class Switch {
             }
         }
         emptied.forEach(this::deleteDirectory);
+        listed.clear();
         // The new path of a moved file must not share the inode with the old one.
         Set<FileStamp> staying = old.values().stream()
                 .filter(file ->
@@ -482,6 +520,11 @@ final class Switch {
             try {
                 if ((before != null && before.stays) || staying.contains(file.file.stamp())) {
                     throw new StorageException("Cannot move the old file away");
+                }
+                // The removal of a twin may have failed, and Disk.folding may have missed one among the given files.
+                String twin = disk.twinOf(file.file.path().value(), listed);
+                if (twin != null) {
+                    throw blockedByTwin(twin, file.file.path());
                 }
                 makeDirectories(file.file.path().value());
                 if (!file.isThere) {

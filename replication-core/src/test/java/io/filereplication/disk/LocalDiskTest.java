@@ -19,7 +19,6 @@ import io.filereplication.store.Store;
 import io.filereplication.store.StoreFixture;
 import io.filereplication.time.Deadline;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -383,16 +382,6 @@ final class LocalDiskTest extends DiskContract {
     void refusesFileNamesThatAreNotUtf8() {
         assertThatThrownBy(() -> LocalChecks.nameEncoding("ANSI_X3.4-1968")).hasMessageContaining("UTF-8 locale");
         assertThatThrownBy(() -> LocalChecks.nameEncoding(null)).isInstanceOf(StorageException.class);
-    }
-
-    /** Here the lower-case name of the probe exists already. A file system that ignores case would show the probe itself. */
-    @Test
-    void refusesAFileSystemThatFoldsCase() throws Exception {
-        String probe = "probe-\u00e9\u4e2d-";
-        int room = FilePath.MAX_SEGMENT_BYTES - probe.getBytes(StandardCharsets.UTF_8).length;
-        Path lowerCase = Files.createFile(temporary.resolve(probe + "x".repeat(room)));
-        assertThatThrownBy(() -> LocalChecks.names(temporary)).hasMessageContaining("upper case");
-        assertThat(temporary).isDirectoryContaining(lowerCase::equals).isDirectoryNotContaining("glob:**Probe*");
     }
 
     @Test

@@ -15,11 +15,13 @@ import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.zip.CRC32C;
@@ -183,6 +185,7 @@ public final class MemoryDisk implements Disk {
     private @Nullable Watcher watcher;
     private final List<String> uncached = new ArrayList<>();
     private boolean refusesLinks;
+    private @Nullable UnaryOperator<String> folding;
     private boolean isFull;
     private long crashAt = Long.MAX_VALUE;
     private boolean dead;
@@ -213,6 +216,7 @@ public final class MemoryDisk implements Disk {
                     .toList());
         }
         copy.refusesLinks = refusesLinks;
+        copy.folding = folding;
         return copy;
     }
 
@@ -445,6 +449,15 @@ public final class MemoryDisk implements Disk {
     /** Simulates a file system without hard links. */
     public synchronized void refuseLinks() {
         refusesLinks = true;
+    }
+
+    /**
+     * Simulates a file system that keeps each name as it was created, but ignores case when it looks one up. {@link #folding} misses that it
+     * also takes {@code ß} for {@code ss}.
+     */
+    public synchronized MemoryDisk ignoreCase() {
+        folding = name -> name.toLowerCase(Locale.ROOT);
+        return this;
     }
 
     /** Fails every call with {@link SimulatedCrash} from this step on. The first step is 1. */
@@ -686,8 +699,26 @@ public final class MemoryDisk implements Disk {
         }
     }
 
+    /** Returns {@code name} with the stored spelling of each segment that exists. */
+    private String stored(String name) {
+        if (folding == null || names.containsKey(name)) {
+            return name;
+        }
+        String directory = Names.directoryOf(name);
+        String wanted = name.toUpperCase(Locale.ROOT);
+        return names.keySet().stream()
+                .filter(other -> other.toUpperCase(Locale.ROOT).equals(wanted))
+                .findAny()
+                .orElseGet(() -> stored(directory) + name.substring(directory.length()));
+    }
+
+    @Override
+    public synchronized @Nullable UnaryOperator<String> folding() {
+        return folding;
+    }
+
     private Node file(String name) throws StorageException {
-        Node node = names.get(name);
+        Node node = names.get(stored(name));
         if (node == null || node.isDirectory) {
             throw new StorageException("There is no file " + name);
         }
@@ -697,7 +728,7 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized @Nullable Seen stat(String name) throws StorageException {
         question("stat " + name);
-        Node node = names.get(name);
+        Node node = names.get(stored(name));
         return node == null ? null : new Seen(node.isDirectory ? Kind.DIRECTORY : Kind.FILE, node.stamp());
     }
 
@@ -716,7 +747,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized List<String> list(String directory) throws StorageException {
+    public synchronized List<String> list(String requested) throws StorageException {
+        String directory = stored(requested);
         question("list " + directory);
         if (unreadable.test(directory + "/")) {
             throw new StorageException("Injected: list " + directory);
@@ -731,7 +763,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized @Nullable Reader read(String name) throws StorageException {
+    public synchronized @Nullable Reader read(String requested) throws StorageException {
+        String name = stored(requested);
         question("open " + name);
         if (unreadable.test(name)) {
             throw new StorageException("Injected: read " + name);
@@ -741,7 +774,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized Writer write(String name) throws StorageException {
+    public synchronized Writer write(String requested) throws StorageException {
+        String name = stored(requested);
         alive();
         Node node = names.get(name);
         if (node == null) {
@@ -754,7 +788,9 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized void link(String name, String other) throws StorageException {
+    public synchronized void link(String requested, String requestedOther) throws StorageException {
+        String name = stored(requested);
+        String other = stored(requestedOther);
         Node node = file(name);
         requireDirectoryAbove(other);
         if (names.containsKey(other)) {
@@ -768,7 +804,9 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized void rename(String name, String other) throws StorageException {
+    public synchronized void rename(String requested, String requestedOther) throws StorageException {
+        String name = stored(requested);
+        String other = stored(requestedOther);
         Node node = file(name);
         requireDirectoryAbove(other);
         Node before = names.get(other);
@@ -783,7 +821,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized boolean delete(String name) throws StorageException {
+    public synchronized boolean delete(String requested) throws StorageException {
+        String name = stored(requested);
         alive();
         Node node = names.get(name);
         boolean isEmpty = node != null && (!node.isDirectory || list(name).isEmpty());
@@ -795,7 +834,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized void makeDirectory(String name) throws StorageException {
+    public synchronized void makeDirectory(String requested) throws StorageException {
+        String name = stored(requested);
         alive();
         Node node = names.get(name);
         if (node != null && node.isDirectory) {
@@ -810,7 +850,8 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
-    public synchronized void sync(String name) throws StorageException {
+    public synchronized void sync(String requested) throws StorageException {
+        String name = stored(requested);
         alive();
         Node node = names.get(name);
         if (node == null) {

@@ -22,6 +22,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -43,9 +44,10 @@ final class SwitchCrashTest {
      * Old files and then switches, each as a map from path to content. An empty content deletes the path. Content that begins with
      * {@code foreign} belongs to another program. Content that begins with {@code put} is kept before the switch.
      */
-    private record Scene(String name, Map<String, String> old, List<Map<String, String>> switches, boolean hasLinks) {
+    private record Scene(
+            String name, Map<String, String> old, List<Map<String, String>> switches, Consumer<MemoryDisk> quirk) {
         Scene(String name, Map<String, String> old, List<Map<String, String>> switches) {
-            this(name, old, switches, true);
+            this(name, old, switches, disk -> {});
         }
 
         @Override
@@ -79,8 +81,16 @@ final class SwitchCrashTest {
                         "the same file again",
                         of("a", "old a"),
                         List.of(of("a", ""), of("a", "old a"), of("a", "new a"))),
-                new Scene("replace, remove, no links", of("a", "old a"), List.of(of("a", "new a"), of("a", "")), false),
-                new Scene("foreign file, no links", of("f", "foreign f"), List.of(of("f", "new f")), false),
+                new Scene(
+                        "replace, remove, no links",
+                        of("a", "old a"),
+                        List.of(of("a", "new a"), of("a", "")),
+                        MemoryDisk::refuseLinks),
+                new Scene(
+                        "foreign file, no links",
+                        of("f", "foreign f"),
+                        List.of(of("f", "new f")),
+                        MemoryDisk::refuseLinks),
                 new Scene("replace twice", of("a", "old a"), List.of(of("a", "new a"), of("a", "new a2"))));
     }
 
@@ -93,6 +103,35 @@ final class SwitchCrashTest {
             assertThat(exploration.faults).as(loss.toString()).isEmpty();
             assertThat(exploration.crashes).hasSizeGreaterThan(20);
         }
+    }
+
+    static Stream<Scene> scenesOfTwins() {
+        return Stream.of(
+                new Scene(
+                        "file, and back",
+                        of("a", "old a"),
+                        List.of(of("a", "", "A", "put A"), of("A", "", "a", "new a")),
+                        MemoryDisk::ignoreCase),
+                new Scene(
+                        "directory",
+                        of("d/x", "old x"),
+                        List.of(of("d/x", "", "D/x", "put x")),
+                        MemoryDisk::ignoreCase),
+                new Scene(
+                        "file becomes directory",
+                        of("e", "old e"),
+                        List.of(of("e", "", "E/x", "new x")),
+                        MemoryDisk::ignoreCase));
+    }
+
+    /** Only in order, because the fake could otherwise bring both spellings back. */
+    @ParameterizedTest
+    @MethodSource("scenesOfTwins")
+    void everyCrashOfAChangeOfCaseLeavesWhatTheJournalSays(Scene scene) throws StorageException {
+        Exploration exploration = new Exploration(scene, Loss.IN_ORDER);
+        exploration.run();
+        assertThat(exploration.faults).isEmpty();
+        assertThat(exploration.crashes).hasSizeGreaterThan(20);
     }
 
     /** A disk after a crash, and the contents that must not be lost. */
@@ -131,9 +170,7 @@ final class SwitchCrashTest {
         /** Publishes the old files, keeps the puts, and makes all of them durable. */
         private MemoryDisk firstDisk() throws StorageException {
             MemoryDisk disk = new MemoryDisk();
-            if (!scene.hasLinks()) {
-                disk.refuseLinks();
-            }
+            scene.quirk().accept(disk);
             StoreFixture fixture = new StoreFixture();
             Store store = fixture.start(disk);
             for (Map.Entry<String, String> file : scene.old().entrySet()) {
