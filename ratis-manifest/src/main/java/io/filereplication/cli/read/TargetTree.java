@@ -1,8 +1,14 @@
 package io.filereplication.cli.read;
 
+import static java.text.Normalizer.Form.NFC;
+import static java.text.Normalizer.Form.NFD;
+import static java.text.Normalizer.normalize;
+import static java.util.Locale.ROOT;
+
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.disk.FileHasher;
+import io.filereplication.disk.Trees;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
@@ -15,11 +21,15 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.util.HashSet;
+import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The local directory that {@code get -r} fills. No link below it is followed, and no node's storage root is entered. Not thread-safe. */
 final class TargetTree {
     private final Path root;
+    private final Set<String> listed = new HashSet<>();
     private final byte[] buffer = new byte[MessageChannel.DATA_BYTES];
 
     /** Creates the directory if it does not exist. The directory itself may be a link. */
@@ -66,7 +76,7 @@ final class TargetTree {
         Path place = root;
         String[] segments = name.split("/", -1);
         for (int i = 0; i < segments.length - 1; i++) {
-            place = place.resolve(segments[i]);
+            place = resolve(place, segments[i]);
             BasicFileAttributes seen = stat(place);
             if (seen == null) {
                 Files.createDirectory(place);
@@ -77,7 +87,24 @@ final class TargetTree {
                 throw new ObstacleException(place + " has a node's files: choose another target");
             }
         }
-        return place.resolve(segments[segments.length - 1]);
+        return resolve(place, segments[segments.length - 1]);
+    }
+
+    /** Throws if the name leads to a file of another spelling. Lists the directory only if it has the name in a second spelling too. */
+    private Path resolve(Path directory, String name) throws IOException {
+        Path place = directory.resolve(name);
+        var all = Stream.of(name.toLowerCase(ROOT), name.toUpperCase(ROOT), normalize(name, NFC), normalize(name, NFD));
+        if (Files.exists(place)
+                && !listed.contains(directory + "/" + name)
+                && all.anyMatch(other -> !other.equals(name) && Files.exists(directory.resolve(other)))) {
+            try (Stream<Path> stored = Files.list(directory)) {
+                stored.forEach(each -> listed.add(directory + "/" + each.getFileName()));
+            }
+            if (!listed.contains(directory + "/" + name)) {
+                throw new ObstacleException(Trees.twin(place));
+            }
+        }
+        return place;
     }
 
     private static @Nullable BasicFileAttributes stat(Path path) throws IOException {
@@ -106,18 +133,10 @@ final class TargetTree {
         }
     }
 
-    /**
-     * The files in the directory.
-     *
-     * @param isComplete false if a directory could not be read
-     */
-    record Count(long files, boolean isComplete) {}
-
     /** Counts the regular files, and deletes the partial files of killed commands. */
-    Count sweep() throws IOException {
+    long sweep() throws IOException {
         var visitor = new SimpleFileVisitor<Path>() {
             long files;
-            boolean isComplete = true;
 
             @Override
             public FileVisitResult visitFile(Path file, BasicFileAttributes seen) {
@@ -130,12 +149,11 @@ final class TargetTree {
 
             @Override
             public FileVisitResult visitFileFailed(Path file, IOException failure) {
-                isComplete = false;
                 return FileVisitResult.CONTINUE;
             }
         };
         Files.walkFileTree(root, visitor);
-        return new Count(visitor.files, visitor.isComplete);
+        return visitor.files;
     }
 
     @Override

@@ -88,14 +88,7 @@ final class TreeDownload {
             batch.stream().map(Arriving::file).filter(file -> file != null).forEach(Closer::closeQuietly);
         }
         progress.close();
-        TargetTree.Count found = target().sweep();
-        long others = found.files() - copied - unchanged;
-        if (others < 0 && found.isComplete()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    target() + " lacks " + -others + " of the files: its disk takes different names for the same,"
-                            + " such as upper and lower case, or another program deletes files. Choose another target");
-        }
+        long others = target().sweep() - copied - unchanged;
         ViewTotals view = ViewTotals.of(totals);
         print(view, Math.max(0, others));
         return (failed > 0 ? ExitCode.FAILED : view.excluded() > 0 ? ExitCode.NOT_HERE : ExitCode.OK).number();
@@ -204,6 +197,7 @@ final class TreeDownload {
             FileEntry entry = each.entry();
             try (TargetFile file = each.file()) {
                 if (file != null && each.reception().is(entry.sha256(), entry.sizeBytes())) {
+                    var unused = place(entry); // a file of this batch may have taken the name in another spelling
                     file.publish(true);
                     copied++;
                     copiedBytes += entry.sizeBytes();

@@ -98,7 +98,7 @@ public final class BackupList implements AutoCloseable {
 
     /** Writes the list into the directory of {@code backup}. The bytes are durable on return, the names are not. */
     public static void write(Backup backup, Iterable<FileEntry> entries) throws IOException {
-        Files.createDirectories(backup.directory().resolve(FilePath.RESERVED_SEGMENT));
+        Files.createDirectory(backup.directory().resolve(FilePath.RESERVED_SEGMENT)); // fails if it has a twin
         Json head = Json.of("format", backup.prefix().isEmpty() ? FORMAT : FORMAT_WITH_PREFIX)
                 .put("files", backup.files())
                 .put("bytes", backup.bytes())

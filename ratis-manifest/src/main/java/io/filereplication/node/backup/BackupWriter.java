@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryNotEmptyException;
+import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
@@ -136,6 +137,8 @@ public final class BackupWriter {
                 // Links are made again in a moment, and would keep the space of deleted files until then.
                 Trees.delete(unfinished);
             }
+        } catch (FileAlreadyExistsException e) {
+            throw new CommandFailure(ExitCode.FAILED, "No backup was made. " + Trees.twin(e.getFile()), e);
         }
     }
 

@@ -3,6 +3,8 @@ package io.filereplication.node.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.common.jimfs.Configuration;
+import com.google.common.jimfs.Jimfs;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -17,6 +19,7 @@ import io.filereplication.node.control.CommandFailure;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -32,6 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Writes, reads and prunes backups of a node that is on another disk. */
 class BackupTest {
@@ -144,6 +148,21 @@ class BackupTest {
         Files.writeString(list, Files.readString(list).replace("cold", "bold"));
 
         assertThatThrownBy(() -> entries(backups)).hasMessageContaining("does not have the SHA-256");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"A", ".FILEREPLICATION/files"})
+    void noBackupIsMadeIfItsDiskTakesTwoNamesForOne(String twin) throws Exception {
+        files.put(twin, "twin");
+        try (FileSystem mac = Jimfs.newFileSystem(
+                Configuration.osX().toBuilder().setAttributeViews("unix").build())) {
+            backups = Files.createDirectory(mac.getPath("backups"));
+
+            assertThatThrownBy(() -> write(""))
+                    .isInstanceOf(CommandFailure.class)
+                    .hasMessageContaining("another spelling");
+            assertThat(left()).isEmpty();
+        }
     }
 
     @Test

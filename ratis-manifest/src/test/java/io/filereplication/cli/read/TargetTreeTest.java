@@ -1,0 +1,38 @@
+package io.filereplication.cli.read;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.common.jimfs.Configuration;
+import com.google.common.jimfs.Jimfs;
+import com.google.common.jimfs.PathNormalization;
+import java.nio.file.FileSystem;
+import java.nio.file.Files;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** {@code get -r} never writes to a file or a directory of another spelling. */
+class TargetTreeTest {
+    @ParameterizedTest
+    @CsvSource({"A, a", "Ab, aB", "D/x, d/y", "caf\u00e9, cafe\u0301", "e\u0301/x, \u00e9/x"})
+    void aTwinIsAnObstacleOnlyOnADiskThatFoldsNames(String first, String second) throws Exception {
+        Configuration folding = Configuration.unix().toBuilder()
+                .setNameCanonicalNormalization(PathNormalization.NFD, PathNormalization.CASE_FOLD_ASCII)
+                .build();
+        try (FileSystem mac = Jimfs.newFileSystem(folding);
+                FileSystem linux = Jimfs.newFileSystem(Configuration.unix())) {
+            TargetTree folded = new TargetTree(mac.getPath("target"));
+            Files.createFile(folded.reach(first));
+            assertThatThrownBy(() -> folded.reach(second))
+                    .isInstanceOf(TargetTree.ObstacleException.class)
+                    .hasMessageContaining("another spelling");
+            assertThat(folded.reach(first)).exists();
+
+            TargetTree exact = new TargetTree(linux.getPath("target"));
+            Files.createFile(exact.reach(first));
+            Files.createFile(exact.reach(second));
+            assertThat(exact.reach(first)).exists();
+            assertThat(exact.reach(second)).exists();
+        }
+    }
+}
