@@ -21,6 +21,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
@@ -38,6 +39,7 @@ import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -47,6 +49,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.LongSummaryStatistics;
@@ -342,16 +345,15 @@ public class InMemoryFileReplication implements FileReplication {
         Manifest.Listing listing = manifest.list(prefix);
         createDirectory(directory);
         try {
+            var directories = new HashSet<String>();
             for (FileEntry file : listing.entries()) {
-                Path target = directory.resolve(file.path().value());
-                Files.createDirectories(target.getParent());
-                Files.write(
-                        target,
-                        Objects.requireNonNull(contents.get(file.path()))
-                                .bytes()
-                                .toByteArray());
+                Path target = Trees.createParents(directory, file.path().value(), directories);
+                Content content = Objects.requireNonNull(contents.get(file.path()));
+                Files.copy(content.bytes().newInput(), target);
             }
-        } catch (IOException e) {
+        } catch (FileAlreadyExistsException e) {
+            throw new StorageException(Trees.twin(e.getFile()), e);
+        } catch (IOException | InvalidPathException e) {
             throw new StorageException("The view " + directory + " could not be made: " + Reasons.of(e), e);
         }
         return new View(listing.index(), listing.entries(), 0);

@@ -35,7 +35,8 @@ import java.util.stream.Stream;
  * their links were not fsynced.
  *
  * <p>A process loses its lock when it closes any channel of that file. So a thread opens {@code lock} only while it has a lock of the directory
- * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes.
+ * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes. Windows
+ * cannot open a directory, and need not, because its locks belong to the channel.
  */
 final class PrivateViews implements ViewLoop.Directory {
     private static final String FOLLOWED = "followed-";
@@ -130,7 +131,8 @@ final class PrivateViews implements ViewLoop.Directory {
     /** Returns false if the directory is in use. Call {@link #unlock} in any case. */
     private boolean tryLock(Path file) throws IOException {
         try {
-            return open(directory, StandardOpenOption.READ).tryLock(0, Long.MAX_VALUE, true) != null
+            boolean isWindows = !directory.getFileSystem().getSeparator().equals("/");
+            return (isWindows || open(directory, StandardOpenOption.READ).tryLock(0, Long.MAX_VALUE, true) != null)
                     && open(file, StandardOpenOption.WRITE).tryLock() != null;
         } catch (OverlappingFileLockException e) {
             return false;
@@ -183,6 +185,7 @@ final class PrivateViews implements ViewLoop.Directory {
             new ViewLoop<>(this, warnings).deleteUnused();
             if (expired().isEmpty()) {
                 Files.deleteIfExists(directory.resolve(LOCK));
+                unlock(); // Windows may keep the name of a deleted file until the file is closed
                 Files.deleteIfExists(directory);
             }
         } catch (NoSuchFileException e) {

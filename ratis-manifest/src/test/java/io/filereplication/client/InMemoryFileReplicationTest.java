@@ -3,14 +3,24 @@ package io.filereplication.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.common.jimfs.Configuration;
+import com.google.common.jimfs.Jimfs;
+import io.filereplication.Attributes;
 import io.filereplication.FileEvents;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
+import io.filereplication.StorageException;
+import java.nio.file.FileSystem;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Files in memory behave like those of a node. */
 class InMemoryFileReplicationTest extends FileReplicationContract {
@@ -30,6 +40,48 @@ class InMemoryFileReplicationTest extends FileReplicationContract {
     @Override
     FileReplication files() {
         return files;
+    }
+
+    /** This file system has no POSIX attributes and no file channels of directories, and has the names of Windows. */
+    private static FileSystem windows() {
+        return Jimfs.newFileSystem(Configuration.windows());
+    }
+
+    @Test
+    void putsAndViewsWorkOnWindows() throws Exception {
+        try (FileSystem windows = windows()) {
+            Path followed = windows.getPath("C:\\work\\followed");
+            files.put(FilePath.of("d/e/x"), Files.writeString(windows.getPath("source"), "one"), Attributes.NONE);
+            files.view("", windows.getPath("view"));
+            assertThat(Files.readString(windows.getPath("view\\d\\e\\x"))).isEqualTo("one");
+
+            try (FollowedViews views = files.follow("", followed)) {
+                put("d/e/x", "two");
+                try (FollowedViews.Lease lease = views.acquire(Duration.ZERO)) {
+                    assertThat(Files.readString(lease.directory().resolve("d/e/x")))
+                            .isEqualTo("two");
+                }
+            }
+            assertThat(followed).isEmptyDirectory();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "A, a, another spelling",
+        "D/x, d/y, another spelling",
+        "x, 'C:/outside', could not be made",
+        "x, 'why?', could not be made"
+    })
+    void aViewFailsIfWindowsCannotHaveItsNames(String one, String other, String message) throws Exception {
+        put(one, "one");
+        put(other, "other");
+        try (FileSystem windows = windows()) {
+            assertThatThrownBy(() -> files.view("", windows.getPath("view")))
+                    .isInstanceOf(StorageException.class)
+                    .hasMessageContaining(message);
+            assertThat(windows.getPath("C:\\outside")).doesNotExist();
+        }
     }
 
     @Test
