@@ -11,7 +11,6 @@ import io.filereplication.plugin.GroupSettings;
 import io.filereplication.s3.S3Endpoint;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.ServerSocket;
@@ -30,6 +29,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -42,7 +42,7 @@ class Ipv6IT {
     @BeforeAll
     static void assumeIpv6() {
         try {
-            new ServerSocket(0, 1, InetAddress.getByName("::1")).close();
+            new ServerSocket(0, 1, NetUtil.LOCALHOST6).close();
         } catch (IOException e) {
             abort("This machine has no IPv6: " + e);
         }
@@ -61,7 +61,7 @@ class Ipv6IT {
 
     /** The signature covers the Host header, which has the address in brackets. */
     private static void putThroughS3(int port) throws IOException {
-        try (S3Connection s3 = new S3Connection(new InetSocketAddress("::1", port), TestCluster.TIMEOUT)) {
+        try (S3Connection s3 = new S3Connection(new InetSocketAddress(NetUtil.LOCALHOST6, port), TestCluster.TIMEOUT)) {
             s3.call("PUT", "/sales").requireSuccess();
             s3.call("PUT", "/sales/a", Map.of(), "text".getBytes(UTF_8)).requireSuccess();
             assertThat(s3.call("GET", "/sales/a").body()).isEqualTo("text");
@@ -114,7 +114,8 @@ class Ipv6IT {
                     .start();
             Path keys = S3Connection.writeKeys(directory.resolve("keys"));
 
-            try (S3Endpoint s3 = S3Endpoint.newBuilder(cluster.node(1).files(), new InetSocketAddress("::1", 0), keys)
+            try (S3Endpoint s3 = S3Endpoint.newBuilder(
+                            cluster.node(1).files(), new InetSocketAddress(NetUtil.LOCALHOST6, 0), keys)
                     .start()) {
                 cluster.awaitCaughtUp(1);
                 putThroughS3(s3.address().getPort());

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Ratis's TLS settings for the secrets of one node or client.
  *
- * <p>The data stream uses the BoringSSL that Ratis bundles, because it is faster. If that library cannot be loaded, as from a temporary
+ * <p>The data stream uses the BoringSSL that Ratis bundles, because it is faster. If that library is switched off or cannot be loaded, as from a temporary
  * directory with {@code noexec}, the data stream uses Java's TLS. gRPC always uses Java's, because only there can {@link Connections} find
  * its connections. Thread-safe.
  */
@@ -94,6 +94,6 @@ public final class SecretTls {
         return "mutual TLS from the secret; files are encrypted by "
                 + (isNative
                         ? OpenSsl.versionString()
-                        : "Java, which is slower, because the native library cannot be loaded from the temporary directory");
+                        : "Java, which is slower, because the native library is switched off or cannot be loaded from the temporary directory");
     }
 }

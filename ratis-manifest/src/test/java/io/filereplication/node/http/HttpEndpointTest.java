@@ -12,6 +12,7 @@ import io.filereplication.testing.FreePorts;
 import io.filereplication.testing.PrometheusParser;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.net.URI;
@@ -72,7 +73,8 @@ class HttpEndpointTest {
                     }
                 })
                 .build();
-        endpoint = HttpEndpoint.open(node, "sales", new InetSocketAddress("127.0.0.1", FreePorts.next()));
+        endpoint = HttpEndpoint.open(
+                node, "sales", new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePorts.next()));
     }
 
     @AfterEach

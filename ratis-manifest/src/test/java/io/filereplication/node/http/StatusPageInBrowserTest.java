@@ -10,6 +10,7 @@ import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
@@ -72,7 +73,8 @@ class StatusPageInBrowserTest {
                         .setSecrets(ClusterSecrets.of(
                                 "k", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)))
                         .build();
-                HttpEndpoint endpoint = HttpEndpoint.open(node, "sales", new InetSocketAddress("127.0.0.1", 0))) {
+                HttpEndpoint endpoint =
+                        HttpEndpoint.open(node, "sales", new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
             node.start();
 
             browser.show(URI.create("http://127.0.0.1:" + endpoint.address().getPort() + "/"), 1200, 800, false);
