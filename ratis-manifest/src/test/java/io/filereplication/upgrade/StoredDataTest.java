@@ -4,6 +4,9 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
+import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.Said;
@@ -14,16 +17,16 @@ import io.filereplication.node.config.NodeSettings;
 import io.filereplication.s3.Call;
 import io.filereplication.testing.FreePorts;
 import java.io.StringReader;
+import java.net.BindException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.nio.channels.FileChannel;
-import java.nio.channels.FileLock;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -32,6 +35,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -39,8 +46,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Opens the directories of three nodes that a released build wrote and that lost their power. Every file is whole on every node,
  * deleted files and backups can be restored, an upload can be completed, and the group goes on.
- * {@code write-stored-data.sh} wrote them and says what they contain.
+ * {@code write-stored-data.sh} and {@code write-stored-application.sh} wrote them and say what they contain.
  */
+@EnabledOnOs(OS.LINUX) // 127.0.41.1 and GNU tar
 class StoredDataTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final Path RELEASED = Path.of("src", "test", "resources", "released");
@@ -66,26 +74,116 @@ class StoredDataTest {
 
     private final InetSocketAddress s3 = new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePorts.next());
 
-    static List<Path> archives() throws Exception {
+    private ServerSocket reservation;
+
+    /**
+     * Another build on this machine needs the same addresses. A listening socket excludes it, whichever user runs it, and ends with its
+     * process.
+     */
+    @BeforeEach
+    void reserveTheStoredAddresses() {
+        await("no other build uses 127.0.41.1:22300")
+                .atMost(Duration.ofMinutes(10))
+                .pollDelay(Duration.ZERO)
+                .pollInSameThread()
+                .ignoreException(BindException.class)
+                .untilAsserted(() -> reservation = new ServerSocket(22300, 1, InetAddress.getByName("127.0.41.1")));
+    }
+
+    @AfterEach
+    void releaseTheStoredAddresses() throws Exception {
+        if (reservation != null) {
+            reservation.close();
+        }
+    }
+
+    static List<Path> nodes() throws Exception {
+        return archives("nodes-");
+    }
+
+    static List<Path> applications() throws Exception {
+        return archives("application-");
+    }
+
+    private static List<Path> archives(String prefix) throws Exception {
         try (Stream<Path> files = Files.list(RELEASED)) {
-            return files.filter(file -> file.toString().endsWith(".tar.gz")).toList();
+            return files.filter(file -> file.getFileName().toString().startsWith(prefix))
+                    .toList();
         }
     }
 
     @ParameterizedTest
-    @MethodSource("archives")
+    @MethodSource("applications")
+    void aFileGroupBesideAnApplicationOpensWholeAndBothGoOn(Path archive) throws Exception {
+        unpack(archive);
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2");
+                StoredApplication n3 = new StoredApplication(home, "n3")) {
+            List<StoredApplication> all = List.of(n1, n2, n3);
+            List<String> notes = new ArrayList<>();
+            Map<String, String> files =
+                    new HashMap<>(Map.of("large.bin", StoredApplication.LARGE, "replaced.txt", "the new version"));
+            for (int i = 0; i < 10; i++) {
+                notes.add("note " + i);
+                files.put("many/" + i, "file " + i);
+            }
+            assertAllHave(all, notes, files);
+            for (StoredApplication each : all) {
+                assertThat(each.group().pullStats().toMap()).containsEntry("pulled", 0L);
+                assertThat(each.files().versions(""))
+                        .extracting(old -> old.entry().path().toString())
+                        .containsExactlyInAnyOrder("deleted.txt", "replaced.txt");
+            }
+
+            try (FileChange change = n2.files().change()) {
+                for (DeletedFile old : n2.files().versions("")) {
+                    change.restore(old)
+                            .expect(
+                                    old.entry().path(),
+                                    n2.files().get(old.entry().path()));
+                }
+                change.commit();
+            }
+            n3.put("new.txt", "a new file", Attributes.NONE);
+            assertThat(n1.files().delete(FilePath.of("many/0"))).isTrue();
+            n1.note("a new note");
+
+            notes.add("a new note");
+            files.putAll(Map.of(
+                    "deleted.txt", "a deleted file", "replaced.txt", "the old version", "new.txt", "a new file"));
+            files.remove("many/0");
+            assertAllHave(all, notes, files);
+            assertThat(List.of("large.bin", "deleted.txt"))
+                    .allMatch(path ->
+                            n3.files().get(FilePath.of(path)).attributes().equals(StoredApplication.HOT));
+        }
+    }
+
+    private void assertAllHave(List<StoredApplication> all, List<String> notes, Map<String, String> files) {
+        await().atMost(TIMEOUT).untilAsserted(() -> {
+            for (int i = 0; i < all.size(); i++) {
+                StoredApplication each = all.get(i);
+                assertThat(each.notes()).isEqualTo(notes);
+                assertThat(each.group().fullyCaughtUp()).isTrue();
+                assertThat(each.files().list("", null, 100))
+                        .extracting(entry -> entry.path().toString())
+                        .containsExactlyInAnyOrderElementsOf(files.keySet());
+                Path root = home.resolve(NODES.get(i)).resolve("files");
+                files.forEach((path, content) ->
+                        assertThat(root.resolve(path)).hasBinaryContent(content.getBytes(ISO_8859_1)));
+            }
+        });
+    }
+
+    @ParameterizedTest
+    @MethodSource("nodes")
     void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
         unpack(archive);
         boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);
         boolean hasS3 = !BEFORE_S3.matcher(archive.getFileName().toString()).lookingAt();
-        // Another run of this test on this machine would need the same addresses.
-        Path lock = Path.of(System.getProperty("java.io.tmpdir"), "file-replication-stored-data.lock");
-        try (FileChannel channel = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-                FileLock held = channel.lock();
-                RunningNode n1 = start("n1", false);
+        try (RunningNode n1 = start("n1", false);
                 RunningNode n2 = start("n2", hasS3);
                 RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId("n3")) {
-            assertThat(held.isValid()).isTrue();
             List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json"))).stream()
                     .filter(file -> !file.get("path").getAsString().equals(MOVED_AWAY))
                     .toList();

@@ -1,0 +1,257 @@
+package io.filereplication.upgrade;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.plugin.GroupSettings;
+import io.filereplication.plugin.ReplicatedGroup;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.nio.channels.Channels;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.storage.FileInfo;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.TransactionContext;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
+import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.TimeDuration;
+
+/**
+ * One of three servers of an application that keeps a list of notes in its own Raft group, and has a file group beside it. {@code
+ * write-stored-application.sh} runs this source with a released jar, so it may use only that release's API. {@link StoredDataTest} runs it
+ * with the present build.
+ */
+final class StoredApplication implements AutoCloseable {
+    static final List<String> IDS = List.of("n1", "n2", "n3");
+    static final RaftGroup GROUP = RaftGroup.valueOf(
+            RaftGroupId.valueOf(new UUID(41, 1)),
+            IDS.stream()
+                    .map(id -> RaftPeer.newBuilder()
+                            .setId(id)
+                            .setAddress(host(id) + ":22301")
+                            .setDataStreamAddress(host(id) + ":22302")
+                            .build())
+                    .toList());
+    static final String LARGE = "a large file\n".repeat(200_000);
+    static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+    private final RaftProperties properties = new RaftProperties();
+    private final Parameters parameters = new Parameters();
+    private final Notes notes = new Notes();
+    private final FileReplicationPlugin plugin;
+    private final RaftServer server;
+
+    /** Starts the server {@code id}, whose directory is below {@code home}. */
+    StoredApplication(Path home, String id) throws Exception {
+        properties.set(
+                "raft.server.storage.dir", home.resolve(id).resolve("raft").toString());
+        properties.set("raft.grpc.server.host", host(id));
+        properties.set("raft.grpc.server.port", "22301");
+        properties.set("raft.datastream.type", "NETTY");
+        properties.set("raft.netty.dataStream.host", host(id));
+        properties.set("raft.netty.dataStream.port", "22302");
+        properties.set("raft.server.rpc.timeout.min", "1s");
+        properties.set("raft.server.rpc.timeout.max", "2s");
+        properties.set("raft.server.log.preallocated.size", "64KB");
+        properties.set("raft.server.snapshot.auto.trigger.enabled", "true");
+        properties.set("raft.server.snapshot.auto.trigger.threshold", "8");
+        properties.set("raft.server.snapshot.retention.file.num", "2");
+        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+        // Otherwise the stored trash would expire after a day.
+        properties.set("file.replication.trash.time", "36500day");
+        RaftPeer self = GROUP.getPeer(RaftPeerId.valueOf(id));
+        plugin = FileReplicationPlugin.newBuilder()
+                .setServerId(self.getId())
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setSecrets(ClusterSecrets.of("stored", "a secret that only this test has!".getBytes(UTF_8)))
+                .addGroupBeside(
+                        GroupSettings.of(GROUP.getGroupId(), home.resolve(id).resolve("files")))
+                .build();
+        server = RaftServer.newBuilder()
+                .setServerId(self.getId())
+                .setGroup(GROUP)
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setStateMachineRegistry(plugin.registry(group -> group.equals(GROUP.getGroupId()) ? notes : null))
+                .setOption(RaftStorage.StartupOption.RECOVER)
+                .build();
+        server.start();
+        plugin.start(server);
+    }
+
+    private static String host(String id) {
+        return "127.0.41." + id.substring(1);
+    }
+
+    /** Writes the directories of all servers below {@code arguments[0]}, and ends like a crash. */
+    public static void main(String[] arguments) {
+        int code = 1;
+        try {
+            write(Path.of(arguments[0]));
+            code = 0;
+        } catch (Exception e) {
+            e.printStackTrace();
+        } finally {
+            Runtime.getRuntime().halt(code);
+        }
+    }
+
+    private static void write(Path home) throws Exception {
+        List<StoredApplication> all = new ArrayList<>();
+        for (String id : IDS) {
+            all.add(new StoredApplication(home, id));
+        }
+        all.get(0).put("large.bin", LARGE, HOT);
+        all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
+        all.get(2).put("deleted.txt", "a deleted file", HOT);
+        awaitLocal(all, "large.bin", "replaced.txt", "deleted.txt");
+        all.get(0).put("replaced.txt", "the new version", Attributes.NONE);
+        all.get(1).files().delete(FilePath.of("deleted.txt"));
+        for (int i = 0; i < 10; i++) {
+            all.get(i % 3).note("note " + i);
+            all.get(i % 3).put("many/" + i, "file " + i, Attributes.NONE);
+            if (i == 5) {
+                all.get(0).group().endRound(); // lets the old files move to the trash
+            }
+        }
+        awaitLocal(all, "many/9");
+        long end = System.nanoTime() + TIMEOUT.toNanos();
+        for (String id : IDS) {
+            while (trashed(home.resolve(id)) < 2) {
+                if (System.nanoTime() - end > 0) {
+                    throw new IOException("The trash of " + id + " stays empty");
+                }
+                TimeUnit.MILLISECONDS.sleep(100);
+            }
+        }
+    }
+
+    private static long trashed(Path node) throws IOException {
+        try (Stream<Path> files = Files.walk(node.resolve("files/.filereplication/trash"))) {
+            return files.filter(file -> file.getFileName().toString().contains("-"))
+                    .count();
+        } catch (NoSuchFileException e) {
+            return 0;
+        }
+    }
+
+    static void awaitLocal(List<StoredApplication> all, String... paths) throws Exception {
+        for (StoredApplication each : all) {
+            for (String path : paths) {
+                each.files().awaitLocal(FilePath.of(path), TIMEOUT).get();
+            }
+        }
+    }
+
+    ReplicatedGroup group() {
+        return plugin.group(GROUP.getGroupId());
+    }
+
+    FileReplication files() {
+        return group().files();
+    }
+
+    void put(String path, String content, Attributes attributes) throws Exception {
+        files().put(
+                        FilePath.of(path),
+                        Channels.newChannel(new ByteArrayInputStream(content.getBytes(UTF_8))),
+                        attributes);
+    }
+
+    /** Appends a note through the leader of the application's group. */
+    void note(String text) throws IOException {
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(GROUP)
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
+                        600, TimeDuration.valueOf(200, TimeUnit.MILLISECONDS)))
+                .build()) {
+            if (!client.io().send(Message.valueOf(text)).isSuccess()) {
+                throw new IOException("'" + text + "' was not appended");
+            }
+        }
+    }
+
+    /** The notes that this server has applied. */
+    List<String> notes() {
+        return List.copyOf(notes.all);
+    }
+
+    @Override
+    public void close() throws IOException {
+        plugin.close();
+        server.close();
+    }
+
+    /** Each log entry appends a note. A snapshot has one note in each line. */
+    private static final class Notes extends BaseStateMachine {
+        private final SimpleStateMachineStorage storage = new SimpleStateMachineStorage();
+        private final List<String> all = new CopyOnWriteArrayList<>();
+
+        @Override
+        public void initialize(RaftServer server, RaftGroupId group, RaftStorage raftStorage) throws IOException {
+            super.initialize(server, group, raftStorage);
+            storage.init(raftStorage);
+            SingleFileSnapshotInfo snapshot = storage.loadLatestSnapshot();
+            if (snapshot != null) {
+                all.addAll(Files.readAllLines(snapshot.getFile().getPath()));
+                setLastAppliedTermIndex(snapshot.getTermIndex());
+            }
+        }
+
+        @Override
+        public SimpleStateMachineStorage getStateMachineStorage() {
+            return storage;
+        }
+
+        @Override
+        public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
+            LogEntryProto entry = transaction.getLogEntry();
+            all.add(entry.getStateMachineLogEntry().getLogData().toStringUtf8());
+            updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
+            return CompletableFuture.completedFuture(Message.EMPTY);
+        }
+
+        @Override
+        public long takeSnapshot() throws IOException {
+            TermIndex last = getLastAppliedTermIndex();
+            Path file = Files.write(
+                    storage.getSnapshotFile(last.getTerm(), last.getIndex()).toPath(), all);
+            storage.updateLatestSnapshot(new SingleFileSnapshotInfo(new FileInfo(file, null), last));
+            return last.getIndex();
+        }
+    }
+}
