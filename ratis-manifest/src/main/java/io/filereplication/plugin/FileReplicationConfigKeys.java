@@ -119,7 +119,10 @@ public interface FileReplicationConfigKeys {
             setBoolean(properties::setBoolean, UNAVAILABLE_BLOCKS_READINESS_KEY, value);
         }
 
-        /** Small files that may wait for a worker, and also large files. A catch-up scan finds those that do not fit. From 1 to 1048576. */
+        /**
+         * Small files that may wait for a worker, and also large files. 16 times as many may wait for a retry, and 64 times as many if they
+         * are new and relayed. A catch-up scan finds the rest. From 1 to 1048576.
+         */
         String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
 
         int QUEUE_SIZE_DEFAULT = 1_024;

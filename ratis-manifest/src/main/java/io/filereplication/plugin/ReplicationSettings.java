@@ -78,11 +78,13 @@ record ReplicationSettings(
     }
 
     private static PullOfGroup readPull(NodeId self, FetchConfig fetch, RaftProperties from, Consumer<String> log) {
+        int queueSize = Pull.queueSize(from, log);
         PullerConfig.Builder builder = PullerConfig.defaults()
                 .selfNodeId(self)
                 .unavailableBlocksReadiness(Pull.unavailableBlocksReadiness(from, log))
                 .workers(Pull.workers(from, log))
-                .queueSize(Pull.queueSize(from, log))
+                .queueSize(queueSize)
+                .waitingSize(Math.min(16 * queueSize, 1 << 20)) // also bounds the new files that wait for a relay
                 .attempts(Pull.attempts(from, log))
                 .initialBackoff(duration(Pull.initialBackoff(from, log)))
                 .progressTimeout(fetch.progressTimeout())

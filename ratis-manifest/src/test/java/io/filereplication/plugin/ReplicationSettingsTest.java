@@ -143,6 +143,7 @@ class ReplicationSettingsTest {
 
         PullerConfig pull = settings.pull().of(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE);
         assertThat(pull.queueSize()).isEqualTo(queue);
+        assertThat(pull.waitingSize()).isEqualTo(queue == 1 ? 16 : 1 << 20);
         assertThat(pull.attempts()).isEqualTo(attempts);
         assertThat(pull.initialBackoff()).hasMillis(backoff);
         assertThat(pull.catchUpHighWater()).isEqualTo(highWater);
