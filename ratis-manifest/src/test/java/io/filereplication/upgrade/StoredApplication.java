@@ -117,15 +117,13 @@ final class StoredApplication implements AutoCloseable {
 
     /** Writes the directories of all servers below {@code arguments[0]}, and ends like a crash. */
     public static void main(String[] arguments) {
-        int code = 1;
         try {
             write(Path.of(arguments[0]));
-            code = 0;
         } catch (Exception e) {
             e.printStackTrace();
-        } finally {
-            Runtime.getRuntime().halt(code);
+            Runtime.getRuntime().halt(1);
         }
+        Runtime.getRuntime().halt(0);
     }
 
     private static void write(Path home) throws Exception {
