@@ -64,7 +64,7 @@ class DemoIT {
                 new Commands(disk, List.of(), Map.of("LD_PRELOAD", library.toString(), "MAC_DISK", disk.toString()))) {
             assertDemoPasses(nodes);
 
-            assertThat(nodes.directory("n1").resolve("log")).content().contains("upper");
+            assertThat(nodes.directory("n1").resolve("log")).content().contains("ignores case");
         }
     }
 

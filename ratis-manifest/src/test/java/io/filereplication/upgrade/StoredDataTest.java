@@ -37,6 +37,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
@@ -177,6 +178,7 @@ class StoredDataTest {
 
     @ParameterizedTest
     @MethodSource("nodes")
+    @Tag("slow")
     void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
         unpack(archive);
         boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);
