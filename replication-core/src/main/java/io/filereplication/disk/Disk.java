@@ -65,10 +65,10 @@ public interface Disk extends AutoCloseable {
     }
 
     /**
-     * Finds the first segment of {@code name} that exists only as a twin, such as {@code a/B} for {@code a/b/c}. Returns null if there is
-     * none, and the requested spelling if {@link #folding} misses the stored one.
+     * Finds the first segment of {@code name} that exists only under another spelling, and returns the stored name: {@code a/B} for
+     * {@code a/b/c}. Returns null if there is no such segment. If {@link #folding} misses the twin, the result has the requested spelling.
      *
-     * @param listed caches the listings until a name is deleted: each stored name, by itself and by its folded form
+     * @param listed a cache that maps each listed name, and its folded form, to the stored name. Clear it after a name is deleted
      */
     default @Nullable String twinOf(String name, Map<String, String> listed) throws StorageException {
         UnaryOperator<String> fold = folding();

@@ -49,7 +49,7 @@ final class LocalChecks {
         }
     }
 
-    /** Checks that the file system keeps names unchanged and allows the longest. Returns {@link Disk#folding}, and warns unless that is null. */
+    /** Checks that the file system keeps names unchanged and allows 255 bytes in a name. Returns {@link Disk#folding}, and warns if the disk has twins. */
     static @Nullable UnaryOperator<String> names(Path directory, Consumer<String> warnings) throws StorageException {
         // Only ASCII, because ZFS counts the length of the normalized name.
         var unused = probe(directory, "x".repeat(FilePath.MAX_SEGMENT_BYTES), "y");

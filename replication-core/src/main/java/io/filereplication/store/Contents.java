@@ -168,7 +168,8 @@ final class Contents {
         switching.lockInterruptibly();
         try {
             Seen seen = disk.stat(path.value());
-            if (seen == null || !seen.stamp().equals(found.stamp())) {
+            // A move to a twin keeps the stamp.
+            if (seen == null || !seen.stamp().equals(found.stamp()) || hasTwin(path)) {
                 return lookUp(entry);
             }
             return conclude(entry, found);
@@ -303,7 +304,7 @@ final class Contents {
     Seen stat(FilePath path, @Nullable PublishedFile known) throws StorageException {
         Seen seen = disk.stat(path.value());
         boolean isKnown = known != null && known.isStill(seen);
-        return seen == null || isKnown || (isReachable(path) && !hasTwin(path, new HashMap<>())) ? seen : null;
+        return seen != null && (isKnown || isReachable(path)) && !hasTwin(path) ? seen : null;
     }
 
     private boolean isReachable(FilePath path) throws StorageException {
@@ -317,8 +318,13 @@ final class Contents {
         return true;
     }
 
-    /** See {@link Disk#twinOf}. A published file that is unchanged needs no listing. */
-    boolean hasTwin(FilePath path, Map<String, String> listed) throws StorageException {
+    /** Returns true if a segment of {@code path} exists only as a {@linkplain Disk#folding twin}. */
+    boolean hasTwin(FilePath path) throws StorageException {
+        return hasTwin(path, new HashMap<>());
+    }
+
+    /** A published file that is unchanged needs no listing. {@link Disk#twinOf} explains {@code listed}. */
+    private boolean hasTwin(FilePath path, Map<String, String> listed) throws StorageException {
         PublishedFile known = disk.folding() == null ? null : journal.get(path);
         boolean isKnown = known != null && !known.isDoubted() && known.isStill(disk.stat(path.value()));
         return !isKnown && disk.twinOf(path.value(), listed) != null;

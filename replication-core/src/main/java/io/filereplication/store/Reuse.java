@@ -20,7 +20,6 @@ import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
@@ -157,10 +156,7 @@ final class Reuse {
     /** Returns true if the disk has this inode at {@code path}. */
     boolean isAt(FilePath path, long inode) throws StorageException {
         Seen seen = disk.stat(path.value());
-        return seen != null
-                && seen.isFile()
-                && seen.stamp().inode() == inode
-                && !contents.hasTwin(path, new HashMap<>());
+        return seen != null && seen.isFile() && seen.stamp().inode() == inode && !contents.hasTwin(path);
     }
 
     /** Returns true if a published file that {@code counts} accepts has this inode, at another path than {@code path}. */

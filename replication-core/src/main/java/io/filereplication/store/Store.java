@@ -25,7 +25,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -746,7 +745,7 @@ public final class Store implements LocalFiles {
             Map<String, String> links = new LinkedHashMap<>();
             for (FileEntry file : files) {
                 String source = file.path().value();
-                if (!journal.has(file) || contents.hasTwin(file.path(), new HashMap<>())) {
+                if (!journal.has(file) || contents.hasTwin(file.path())) {
                     Kept copy = kept.use(Names.of(file));
                     if (copy == null) {
                         return false;

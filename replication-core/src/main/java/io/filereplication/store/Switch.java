@@ -190,8 +190,8 @@ final class Switch {
     }
 
     /**
-     * Throws unless this switch can remove all files of the twin. A switch that removes files anyway also takes those that another change has
-     * deleted, because two changes that each rename a part of one directory would otherwise wait for each other forever.
+     * Makes this switch remove the twin with all its files, or throws if one of them must stay. If this switch removes any files, it may also
+     * remove those that another change has deleted. Otherwise two changes that each rename a part of one directory would wait for each other forever.
      */
     private void removeTwin(String twin, FilePath path, Predicate<FilePath> isDeleted) throws StorageException {
         if (!taken.isEmpty() && twins.putIfAbsent(twin, false) == null) {

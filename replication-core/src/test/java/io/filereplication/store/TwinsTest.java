@@ -231,6 +231,20 @@ final class TwinsTest {
     }
 
     @Test
+    void aFileThatIsMovedToItsTwinWhileItIsHashedDoesNotGetItsOldPathBack() throws Exception {
+        byte[] large = bytes((1 << 20) + 1, 1);
+        FileEntry old = fixture.pull(store, "a", large, ++index);
+        store.keepLinked(old, FilePath.of("A")).sync();
+        FileEntry moved = StoreFixture.entry("A", large, ++index);
+        fixture.manifest.register(moved);
+
+        store.rehash(old, hashed -> change(deregister("a"), moved));
+
+        assertThat(onDisk()).containsOnlyKeys("A");
+        assertThat(store.page(null, 10)).extracting(PublishedFile::entry).containsExactly(moved);
+    }
+
+    @Test
     void aLargeCopyUnderATwinGetsAnInodeOfItsOwn() throws Exception {
         byte[] large = bytes((1 << 20) + 1, 1);
         FileEntry source = fixture.pull(store, "a", large, ++index);
@@ -251,6 +265,17 @@ final class TwinsTest {
         assertThat(store.link(List.of(removed), Path.of("view"))).isFalse();
         store.remove(deregister("a"));
         assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
+    }
+
+    /** The hash cannot open such a file, so it would stay unknown forever. */
+    @Test
+    void aDoubtedFileThatAnOperatorHasRenamedToItsTwinIsAbsent() throws Exception {
+        FileEntry entry = pull("a", "one");
+        disk.rename("a", "b");
+        disk.rename("b", "A");
+        store.doubt(entry.path(), entry.sha256());
+
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
     }
 
     @Test
