@@ -111,8 +111,8 @@ public final class ControlSocket {
     }
 
     /**
-     * Returns the user of this process, who has just made the socket at {@code path}. Java cannot tell the id of this user, but the new
-     * file has it, unless a member of the directory's group has replaced the file.
+     * Returns the user of this process, who has just made the socket at {@code path}. Java cannot tell the id of this user, so this method
+     * reads the owner of the socket. It fails if a member of the directory's group may have replaced the socket.
      */
     public static UserPrincipal owner(Path path) throws IOException, CommandFailure {
         UserPrincipal owner = Files.getOwner(path, LinkOption.NOFOLLOW_LINKS);
@@ -195,15 +195,16 @@ public final class ControlSocket {
         boolean reliesOnOwners = self.equals(ROOT) || self.equals(UNKNOWN_USER);
         if (!trusted && reliesOnOwners) {
             PosixFileAttributes home = directoryOf(settings);
-            // A directory of root does not tell the node's user. Such a node has its socket elsewhere.
-            trusted = !mayBeIntruder(listens, directoryOf(absolute))
-                    && (home.owner().getName().equals(ROOT) || !mayBeIntruder(listens, home));
+            // A service often has its socket elsewhere, and its settings in a directory of root or of its own group.
+            boolean isService = home.owner().getName().equals(ROOT)
+                    || home.group().getName().equals(listens.getName());
+            trusted = !mayBeIntruder(listens, directoryOf(absolute)) && (isService || !mayBeIntruder(listens, home));
         }
         if (!trusted) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The process at " + absolute + " belongs to the user " + listens.getName() + ", not to "
-                            + (reliesOnOwners ? "the owner of the node's directory" : self)
+                            + (reliesOnOwners ? "the owner of the node's group-writable directory" : self)
                             + ": run the command as the node's user, or name another node with --dir or --socket");
         }
     }

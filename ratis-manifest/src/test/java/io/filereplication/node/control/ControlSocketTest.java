@@ -99,6 +99,22 @@ class ControlSocketTest {
                 .hasMessageContaining("belongs to the user member");
     }
 
+    /** 0.4.0 advised to move the socket out of a directory that a group can write to. */
+    @Test
+    void rootReachesAServiceWhoseGroupCanWriteToItsSettings() throws Exception {
+        Path shared = directory("shared", "rwxrwxr-x");
+        Path elsewhere = directory("elsewhere", "rwx------").resolve("s");
+        assumeTrue(isRoot(), "only root can give a directory away");
+        Files.setAttribute(shared, "unix:uid", 54321);
+        Files.setAttribute(shared, "unix:gid", 54322);
+        Path settings = shared.resolve("node.properties");
+        UserPrincipal service = () -> "54322";
+
+        ControlSocket.requireKnown(elsewhere, settings, service, "root");
+        assertThatThrownBy(() -> ControlSocket.requireKnown(elsewhere, settings, () -> "member", "root"))
+                .hasMessageContaining("belongs to the user member");
+    }
+
     @Test
     void anOrdinaryUserTalksOnlyToItselfAndToRoot() throws Exception {
         Path path = directory.resolve("s");
