@@ -35,8 +35,8 @@ import java.util.stream.Stream;
  * their links were not fsynced.
  *
  * <p>A process loses its lock when it closes any channel of that file. So a thread opens {@code lock} only while it has a lock of the directory
- * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes. Windows
- * cannot open a directory, and need not, because its locks belong to the channel.
+ * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes. On Windows,
+ * a directory cannot be opened, but this lock is not needed there: closing one channel keeps the locks of the others.
  */
 final class PrivateViews implements ViewLoop.Directory {
     private static final String FOLLOWED = "followed-";

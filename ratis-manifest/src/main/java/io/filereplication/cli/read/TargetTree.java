@@ -90,7 +90,7 @@ final class TargetTree {
         return resolve(place, segments[segments.length - 1]);
     }
 
-    /** Throws if the name leads to a file of another spelling. Lists the directory only if it has the name in a second spelling too. */
+    /** Resolves {@code name}, and throws if it exists only under another spelling. A listing is slow, so it is made only if two spellings both seem to exist. */
     private Path resolve(Path directory, String name) throws IOException {
         Path place = directory.resolve(name);
         var all = Stream.of(name.toLowerCase(ROOT), name.toUpperCase(ROOT), normalize(name, NFC), normalize(name, NFD));

@@ -1,6 +1,7 @@
 package io.filereplication.node.command;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.plugin.FileReplicationNode;
@@ -90,9 +91,10 @@ final class Waiting {
                 .filter(member -> !member.isListener() && !group.nodes().containsKey(member.id()))
                 .map(NodeStatus.Member::id)
                 .toList();
+        boolean isBlocked = here.problemDetails().stream().anyMatch(problem -> problem.code() == Code.PATH_BLOCKED);
         String reason = here.members().isEmpty() || group.isExcluded(here)
                 ? NOT_A_MEMBER
-                : reason(WriteOutlook.of(group), silent, here.leader() != null);
+                : reason(WriteOutlook.of(group), silent, here.leader() != null, isBlocked);
         if (!reason.equals(lastReason)) {
             lastReason = reason;
             conversation.notice(reason);
@@ -100,12 +102,15 @@ final class Waiting {
     }
 
     /** For example "Waiting for a majority of the 3 voters: n2, n3 do not answer". */
-    static String reason(WriteOutlook writes, List<NodeId> silent, boolean hasLeader) {
+    static String reason(WriteOutlook writes, List<NodeId> silent, boolean hasLeader, boolean isBlocked) {
         String what = "Waiting for other members to copy the files";
         if (!writes.reachesQuorum()) {
             what = "Waiting for a majority of the " + writes.voters() + " voters";
         } else if (!hasLeader) {
             what = "Waiting for a leader";
+        } else if (isBlocked) {
+            what =
+                    "Waiting for a path that is blocked on this node (see 'status'), or for other members to copy the files";
         }
         if (silent.isEmpty()) {
             return what;

@@ -14,12 +14,18 @@ class WaitingTest {
 
     @Test
     void namesTheVotersThatDoNotReply() {
-        assertThat(Waiting.reason(replying(1), List.of(N2, N3), true))
+        assertThat(Waiting.reason(replying(1), List.of(N2, N3), true, false))
                 .isEqualTo("Waiting for a majority of the 3 voters: n2, n3 do not answer");
-        assertThat(Waiting.reason(replying(2), List.of(N3), false))
+        assertThat(Waiting.reason(replying(2), List.of(N3), false, false))
                 .isEqualTo("Waiting for a leader: n3 does not answer");
-        assertThat(Waiting.reason(replying(3), List.of(), true))
+        assertThat(Waiting.reason(replying(3), List.of(), true, false))
                 .isEqualTo("Waiting for other members to copy the files");
+    }
+
+    @Test
+    void mentionsABlockedPathUnlessWritesAreImpossible() {
+        assertThat(Waiting.reason(replying(3), List.of(), true, true)).contains("blocked on this node (see 'status')");
+        assertThat(Waiting.reason(replying(3), List.of(), false, true)).isEqualTo("Waiting for a leader");
     }
 
     private static WriteOutlook replying(int voters) {
