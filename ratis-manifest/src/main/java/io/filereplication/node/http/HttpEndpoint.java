@@ -155,9 +155,9 @@ public final class HttpEndpoint implements AutoCloseable {
         if (!request.method().equals(HttpMethod.GET) && !request.method().equals(HttpMethod.HEAD)) {
             return now(new Reply(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
         }
+        String uri = request.uri().replaceAll("%(?!\\p{XDigit}{2})", "%25"); // Netty throws for a malformed escape
         try {
-            return route(new QueryStringDecoder(request.uri()).rawPath(), request.headers())
-                    .exceptionally(this::failed);
+            return route(new QueryStringDecoder(uri).path(), request.headers()).exceptionally(this::failed);
         } catch (RuntimeException e) {
             return now(failed(e));
         }

@@ -252,7 +252,7 @@ class HttpEndpointTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"/, 200", "/health, 503", "/%zz, 404"})
+    @CsvSource({"/, 200", "/health, 503", "/%68ealth, 503", "/%zz, 404", "/health%, 404"})
     void aClientThatClosesItsSideGetsTheResponse(String path, int status) throws Exception {
         assertThat(sendAndHalfClose("GET " + path + " HTTP/1.1\r\nHost: a\r\n\r\n"))
                 .startsWith("HTTP/1.1 " + status)
