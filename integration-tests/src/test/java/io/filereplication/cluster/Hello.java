@@ -2,7 +2,6 @@ package io.filereplication.cluster;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
-import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
@@ -38,8 +37,8 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
         NodeId asked = NodeId.of(peer.getId().toString());
         Credentials credentials = new Credentials(secrets, "", new GroupId(group.getUuid()), self);
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
-        try (DataStreamTransport transport = new DataStreamTransport(
-                        "test", group, id -> peer, TestCluster.properties(), tls, FetchConfig.defaults());
+        try (DataStreamTransport transport =
+                        new DataStreamTransport("test", group, id -> peer, TestCluster.properties(), tls);
                 PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
                 PeerTransport.Packet packet = answer.next(TIMEOUT)) {
             if (packet == null) {

@@ -220,7 +220,12 @@ public final class Main {
         all.setCaseInsensitiveEnumValuesAllowed(true);
         // '@name' is a file name, not a file with more arguments.
         all.setExpandAtFiles(false);
-        all.registerConverter(java.time.Duration.class, text -> Arguments.duration(text, streams.err()));
+        all.registerConverter(java.time.Duration.class, text -> {
+            if (text.strip().matches("0*[1-9]\\d*")) {
+                streams.err().println("Warning: '" + text + "' has no unit, so it means seconds: add s, m, h or d");
+            }
+            return Arguments.duration(text);
+        });
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {
             CommandLine command = e.getCommandLine();

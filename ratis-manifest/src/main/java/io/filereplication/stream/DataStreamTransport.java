@@ -54,13 +54,23 @@ public final class DataStreamTransport implements PeerTransport {
     private final Map<Route, DataStreamConnection> connections = new HashMap<>();
     private boolean closed;
 
+    /** Creates a transport with the default timeouts. */
+    public DataStreamTransport(
+            String name,
+            RaftGroupId group,
+            DataStreamAddresses addresses,
+            RaftProperties properties,
+            @Nullable Parameters parameters) {
+        this(name, group, addresses, properties, parameters, FetchConfig.defaults());
+    }
+
     /**
      * Creates a transport without connections.
      *
      * @param name prefix of thread names and log lines
      * @param properties the server's properties. They are copied, and Ratis's idle timeout is replaced
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
-     * @param timeouts has the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it gets the upper one
+     * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it gets the upper one
      */
     public DataStreamTransport(
             String name,

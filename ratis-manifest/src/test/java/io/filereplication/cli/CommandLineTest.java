@@ -140,6 +140,12 @@ class CommandLineTest {
 
     /** A node that ignored the option would do something else than the user asked for. */
     @Test
+    void aDurationWithoutAUnitGetsOneWarning() {
+        assertThat(ask("status", "--timeout", "90").err()).containsOnlyOnce("'90' has no unit");
+        assertThat(ask("status", "--timeout", "90s").err()).doesNotContain("no unit");
+    }
+
+    @Test
     void aRequestOfANewerCommandLineIsRejected() throws Exception {
         UnknownFieldSet newField = UnknownFieldSet.newBuilder()
                 .addField(99, UnknownFieldSet.Field.newBuilder().addVarint(1).build())

@@ -239,8 +239,7 @@ class ServingThreadsTest {
     private AuthenticatedFetcher fetcher(NodeId client) {
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
-                new DataStreamTransport(
-                        "test", GROUP, id -> peer, new RaftProperties(), new Parameters(), FetchConfig.defaults()),
+                new DataStreamTransport("test", GROUP, id -> peer, new RaftProperties(), new Parameters()),
                 FetchConfig.defaults(),
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),

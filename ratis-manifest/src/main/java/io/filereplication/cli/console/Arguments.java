@@ -4,7 +4,6 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.IOException;
-import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
@@ -102,11 +101,8 @@ public final class Arguments {
         }
     }
 
-    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds, with a warning. */
-    public static Duration duration(String text, PrintStream warnings) {
-        if (text.strip().matches("0*[1-9]\\d*")) {
-            warnings.println("Warning: the duration '" + text + "' has no unit, so it means seconds: add s, m, h or d");
-        }
+    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds. */
+    public static Duration duration(String text) {
         try {
             TimeDuration duration = TimeDuration.valueOf(text.strip(), TimeUnit.SECONDS);
             if (!duration.isNegative()) {

@@ -52,17 +52,16 @@ class OutputTest {
         assertThat(Amounts.millis(59_999)).isEqualTo("59s");
         assertThat(Amounts.millis(3_599_000)).isEqualTo("59m 59s");
         assertThat(Amounts.millis(7_260_000)).isEqualTo("2h 1m");
-        ByteArrayOutputStream warnings = new ByteArrayOutputStream();
-        PrintStream err = new PrintStream(warnings, true, StandardCharsets.UTF_8);
-        assertThat(Arguments.duration("0", err)).isZero();
-        assertThat(Arguments.duration("90", err)).isEqualTo(Duration.ofSeconds(90));
-        assertThat(Arguments.duration("500ms", err)).isEqualTo(Duration.ofMillis(500));
-        assertThat(Arguments.duration("5m", err)).isEqualTo(Duration.ofMinutes(5));
-        assertThat(warnings.toString(StandardCharsets.UTF_8)).hasLineCount(1).contains("'90' has no unit");
+        assertThat(Arguments.duration("0")).isZero();
+        assertThat(Arguments.duration("90")).isEqualTo(Duration.ofSeconds(90));
+        assertThat(Arguments.duration("500ms")).isEqualTo(Duration.ofMillis(500));
+        assertThat(Arguments.duration("5m")).isEqualTo(Duration.ofMinutes(5));
         assertThat(Arguments.bytes("20MB")).isEqualTo(20L << 20);
-        assertThat(Arguments.bytes(Amounts.size(3L << 29))).isEqualTo(3L << 29);
-        assertThatThrownBy(() -> Arguments.duration("soon", err)).isInstanceOf(TypeConversionException.class);
-        assertThatThrownBy(() -> Arguments.duration("-1s", err)).isInstanceOf(TypeConversionException.class);
+        for (long bytes : new long[] {0, 512, 3L << 29}) {
+            assertThat(Arguments.bytes(Amounts.size(bytes))).isEqualTo(bytes);
+        }
+        assertThatThrownBy(() -> Arguments.duration("soon")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> Arguments.duration("-1s")).isInstanceOf(TypeConversionException.class);
         assertThatThrownBy(() -> Arguments.bytes("much")).isInstanceOf(TypeConversionException.class);
     }
 
