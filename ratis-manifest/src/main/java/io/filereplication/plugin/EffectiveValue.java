@@ -61,8 +61,7 @@ final class EffectiveValue {
         if (value.isNegative()) {
             throw new IllegalArgumentException(key + " is " + value + ", it must not be negative");
         }
-        if (value.getDuration() > 0
-                && String.valueOf(properties.getTrimmed(key)).matches("\\d+")) {
+        if (String.valueOf(properties.getTrimmed(key)).matches("0*[1-9]\\d*")) {
             LOG.warn("{} has no unit, so it means {}: add a unit, such as s, min or day", key, value);
         }
         return logged(key, value, defaultValue, log);

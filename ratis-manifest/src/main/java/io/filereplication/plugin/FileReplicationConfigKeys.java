@@ -28,7 +28,7 @@ import org.apache.ratis.util.TimeDuration;
  *   <li>{@code bandwidth.in.per-peer} is at most {@code bandwidth.in}.
  *   <li>{@code bandwidth.out.per-peer} is at most {@code bandwidth.out}.
  *   <li>Each bandwidth lets a chunk of 1 MiB through within {@code fetch.progress.timeout}.
- *   <li>A timeout of a fetch that you set is at most the next one, in the order connect, response, progress.
+ *   <li>If set, {@code fetch.connect.timeout} is at most the response timeout, and {@code fetch.response.timeout} at most the progress timeout.
  *   <li>{@code raft.server.log.appender.buffer.byte-limit} is at least 64 KiB, so that a log entry of the manifest fits.
  * </ul>
  */
@@ -49,8 +49,8 @@ public interface FileReplicationConfigKeys {
     }
 
     /**
-     * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are powers of 1,024. Three
-     * decimals are an {@link IllegalArgumentException} like any other text, because they could be thousands.
+     * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are powers of 1,024. Any other
+     * text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because its point could separate thousands.
      */
     static SizeInBytes parseSize(String text) {
         Matcher size =
@@ -120,8 +120,8 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * Small files that may wait for a worker, and also large files. 16 times as many may wait for a retry, and 64 times as many if they
-         * are new and relayed. A catch-up scan finds the rest. From 1 to 1048576.
+         * The number of small files that may wait for a worker, and likewise of large files. In addition, 16 times as many files may wait for
+         * a retry, and 64 times as many new files for their relay. A catch-up scan finds the rest. From 1 to 1048576.
          */
         String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
 
@@ -180,8 +180,8 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * Timeout for a peer's first response, including the time to connect. On a fast link, a connected peer that stays silent is given up
-         * after a fifth of this time, or 3 s if that is longer. From 2s to 10min, and at most the progress timeout.
+         * Timeout for a peer's first response, including the time to connect. On a fast link, a fetch also fails if a connected peer is silent
+         * for a fifth of this time, but not before 3 s. From 2s to 10min, and at most the progress timeout.
          */
         String RESPONSE_TIMEOUT_KEY = PREFIX + ".response.timeout";
 

@@ -18,8 +18,6 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.TrashLimits;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -105,11 +103,11 @@ record ReplicationSettings(
         TimeDuration progress = Fetch.progressTimeout(properties, log);
         requireWithin(properties, Fetch.CONNECT_TIMEOUT_KEY, connect, Fetch.RESPONSE_TIMEOUT_KEY, response);
         requireWithin(properties, Fetch.RESPONSE_TIMEOUT_KEY, response, Fetch.PROGRESS_TIMEOUT_KEY, progress);
-        FetchConfig usual = FetchConfig.defaults();
-        // Otherwise the idle timeout would end a longer wait for a response as early as before.
-        Duration idle =
-                Collections.max(List.of(usual.silenceLimit(), duration(response).dividedBy(5)));
-        return new FetchConfig(duration(connect), duration(response), idle, duration(progress), usual.sessionAge());
+        // The idle timeout grows with the response timeout. A fixed one would end the longer wait after 3 s.
+        Duration idle = duration(TimeDuration.max(response, Fetch.RESPONSE_TIMEOUT_DEFAULT))
+                .dividedBy(5);
+        Duration sessionAge = FetchConfig.defaults().sessionAge();
+        return new FetchConfig(duration(connect), duration(response), idle, duration(progress), sessionAge);
     }
 
     /** Rejects a timeout that is set but has no effect, because one that includes it is shorter. */

@@ -93,7 +93,7 @@ final class Connection extends ChannelInboundHandlerAdapter {
 
     /**
      * Holds back the TLS records that follow a complete request, until its reply is sent. The next record may be {@code close_notify}, after which
-     * the native engine, and every engine with TLS 1.2, sends nothing. A handler with this constructor decodes one record at a time.
+     * the native engine, and every engine with TLS 1.2, sends nothing. Unlike {@code SslContext.newHandler}, this handler decodes one record at a time.
      */
     final class Tls extends SslHandler {
         Tls(SSLEngine engine) {

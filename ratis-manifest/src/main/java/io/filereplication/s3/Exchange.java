@@ -438,7 +438,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         return !isBusy && !sender.isReading();
     }
 
-    /** Called at each tick while this node works. Clients give up on a connection that is silent for long. A client that {@code mayBeGone} stops waiting for missing bytes. */
+    /** Called at each tick while this node works. Clients give up on a connection that is silent for long. If the client {@code mayBeGone}, the request stops waiting for missing bytes. */
     void keepAlive(boolean mayBeGone) {
         if (mayBeGone) {
             isAbandoned = true;

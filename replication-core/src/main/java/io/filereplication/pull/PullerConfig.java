@@ -6,11 +6,12 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.fetch.FetchConfig;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The settings of a puller. Begin with {@link #defaults()}. A missing node id or a number out of range is an {@link
- * IllegalArgumentException} that names it. The plugin takes the values from {@code FileReplicationConfigKeys}, which describes the others.
+ * IllegalArgumentException} that names it. The plugin takes the values from {@code FileReplicationConfigKeys}, which describes those that are not listed here.
  *
  * @param group the group of these files, for log lines
  * @param timings receives the duration of each step of a pull
@@ -122,7 +123,8 @@ public record PullerConfig(
 
     private PullerConfig(Builder from) {
         this(
-                from.requireSelf(),
+                Optional.ofNullable(from.selfNodeId)
+                        .orElseThrow(() -> new IllegalArgumentException("selfNodeId is missing")),
                 from.group,
                 from.timings,
                 from.filter,
@@ -276,13 +278,6 @@ public record PullerConfig(
         /** Checks the settings and returns them. */
         public PullerConfig build() {
             return new PullerConfig(this);
-        }
-
-        private NodeId requireSelf() {
-            if (selfNodeId == null) {
-                throw new IllegalArgumentException("selfNodeId is missing");
-            }
-            return selfNodeId;
         }
     }
 }

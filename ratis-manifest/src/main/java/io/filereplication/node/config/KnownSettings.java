@@ -75,33 +75,30 @@ final class KnownSettings {
                 + RATIS + "*";
     }
 
+    /** Returns the keys of {@code owners} and of the classes inside them. */
     private static Map<String, Object> keys(Class<?>... owners) {
         Map<String, Object> keys = new TreeMap<>();
         for (Class<?> owner : owners) {
-            add(owner, keys);
+            Map<String, Object> presets = constants(owner, DEFAULT_SUFFIX);
+            constants(owner, KEY_SUFFIX)
+                    .forEach((name, key) -> keys.put(key.toString(), presets.getOrDefault(name, "")));
+            keys.putAll(keys(owner.getClasses()));
         }
         return keys;
     }
 
-    /** Adds the keys of {@code owner} and of the classes inside it. */
-    private static void add(Class<?> owner, Map<String, Object> keys) {
+    /** Returns the constants whose names end with {@code suffix}, by the rest of their names. */
+    private static Map<String, Object> constants(Class<?> owner, String suffix) {
+        Map<String, Object> constants = new TreeMap<>();
         try {
-            Map<String, Object> presets = new TreeMap<>();
             for (Field field : owner.getDeclaredFields()) {
-                if (field.getName().endsWith(DEFAULT_SUFFIX) && field.get(null) != null) {
-                    presets.put(field.getName().replace(DEFAULT_SUFFIX, KEY_SUFFIX), field.get(null));
-                }
-            }
-            for (Field field : owner.getDeclaredFields()) {
-                if (field.getType() == String.class && field.getName().endsWith(KEY_SUFFIX)) {
-                    keys.put((String) field.get(null), presets.getOrDefault(field.getName(), ""));
+                if (field.getName().endsWith(suffix) && field.get(null) != null) {
+                    constants.put(field.getName().replaceFirst(suffix + "$", ""), field.get(null));
                 }
             }
         } catch (IllegalAccessException e) {
             throw new IllegalStateException("The constants of " + owner + " are public", e);
         }
-        for (Class<?> part : owner.getClasses()) {
-            add(part, keys);
-        }
+        return constants;
     }
 }

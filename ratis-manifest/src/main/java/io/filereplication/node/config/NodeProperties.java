@@ -112,8 +112,8 @@ public final class NodeProperties {
         // The warning shows no part of the value, because a comment may have a password.
         if (hasComment && KnownSettings.has(key) && plain.equals(SettingText.trimmed(value))) {
             warnings.accept(key + " in " + where + " seems to end with a comment, which counts as a part of the value:"
-                    + " move it to a line of its own. If the node has run with this value, rename the path in the same"
-                    + " way while the node is stopped, and never change the name of a group or a cluster");
+                    + " move it to a line of its own. If a directory already has this name, stop the node and rename"
+                    + " the directory too. The name of an existing group or cluster must stay as it is");
         }
         if (KnownSettings.preset(key) instanceof TimeDuration preset && plain.matches("0*+\\d{1,18}")) {
             TimeDuration meant = TimeDuration.valueOf(plain, preset.getUnit());
