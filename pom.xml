@@ -642,6 +642,7 @@
         </property>
       </activation>
       <properties>
+        <groups />
         <excludedGroups />
       </properties>
     </profile>
@@ -654,6 +655,7 @@
         </property>
       </activation>
       <properties>
+        <groups />
         <excludedGroups />
       </properties>
     </profile>

@@ -201,7 +201,6 @@ class SecurityIT {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Timeout(value = 5, unit = TimeUnit.MINUTES)
-    @Tag("slow")
     void secretsRotateWhileFilesKeepComingWithoutOneRefusal(boolean hasTls) throws Exception {
         for (int i = 1; i <= 3; i++) {
             write(i, "old");

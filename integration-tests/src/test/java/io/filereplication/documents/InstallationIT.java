@@ -20,7 +20,6 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Unpacks {@code file-replication-VERSION.tar.gz}, which {@code mvn package} makes, with the commands of docs/cli.md. */
-@Tag("slow")
 class InstallationIT {
     /** An installation must not depend on its path. */
     private static final String HOME = "a user's home";
@@ -58,6 +57,7 @@ class InstallationIT {
 
     @ParameterizedTest
     @MethodSource("javas")
+    @Tag("slow")
     void runsANodeAndCommandsWithoutWarningsOnEachJava(Path java) throws Exception {
         try (Commands commands = new Commands(home)) {
             afterInstalling(commands, java, "ln -s ~/file-replication/bin/fr ~/fr\n")
@@ -103,6 +103,7 @@ class InstallationIT {
 
     @Test
     @EnabledOnOs(value = OS.LINUX, disabledReason = "needs bash 4")
+    @Tag("slow")
     void bashCompletesCommandsAndOptions() throws Exception {
         try (Commands commands = new Commands(home)) {
             Commands.Result said = afterInstalling(commands, javas().get(0), """
@@ -138,6 +139,7 @@ class InstallationIT {
     }
 
     @Test
+    @Tag("slow")
     void saysWhatIsMissingIfThereIsNoJava() throws Exception {
         try (Commands commands = new Commands(home)) {
             Commands.Result said = afterInstalling(commands, Path.of("/no/java"), "fr ls\n");

@@ -28,7 +28,6 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import picocli.CommandLine;
@@ -85,7 +84,6 @@ class ReleasedCommandsTest {
 
     /** Runs each command of a group of two, then again while the other member is down and a file is lost, then recovers the group. */
     @Test
-    @Tag("slow")
     void everyReleasedFieldAndHttpPathIsStillThere() throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
