@@ -133,10 +133,18 @@ final class TargetTree {
         }
     }
 
+    /**
+     * The files in the directory.
+     *
+     * @param isComplete false if a directory could not be read
+     */
+    record Count(long files, boolean isComplete) {}
+
     /** Counts the regular files, and deletes the partial files of killed commands. */
-    long sweep() throws IOException {
+    Count sweep() throws IOException {
         var visitor = new SimpleFileVisitor<Path>() {
             long files;
+            boolean isComplete = true;
 
             @Override
             public FileVisitResult visitFile(Path file, BasicFileAttributes seen) {
@@ -149,11 +157,12 @@ final class TargetTree {
 
             @Override
             public FileVisitResult visitFileFailed(Path file, IOException failure) {
+                isComplete = false;
                 return FileVisitResult.CONTINUE;
             }
         };
         Files.walkFileTree(root, visitor);
-        return visitor.files;
+        return new Count(visitor.files, visitor.isComplete);
     }
 
     @Override

@@ -88,7 +88,14 @@ final class TreeDownload {
             batch.stream().map(Arriving::file).filter(file -> file != null).forEach(Closer::closeQuietly);
         }
         progress.close();
-        long others = target().sweep() - copied - unchanged;
+        TargetTree.Count found = target().sweep();
+        long others = found.files() - copied - unchanged;
+        if (others < 0 && found.isComplete()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    target() + " lacks " + -others + " of the files: its disk takes different names for the same,"
+                            + " such as upper and lower case, or another program deletes files. Choose another target");
+        }
         ViewTotals view = ViewTotals.of(totals);
         print(view, Math.max(0, others));
         return (failed > 0 ? ExitCode.FAILED : view.excluded() > 0 ? ExitCode.NOT_HERE : ExitCode.OK).number();

@@ -269,7 +269,7 @@ class BackupCommandsTest {
         fails(fr("restore", "--from", backups, "choice/"), ExitCode.USAGE, "from the future", good.toString());
 
         Files.move(future, backups.resolve("aside"));
-        Path empty = backups.resolve("2021-01-01T00-00-00Z");
+        Path empty = Files.createDirectory(backups.resolve("2021-01-01T00-00-00Z"));
         BackupList.write(new Backup(empty, "", 0, 0, 1, 0, ""), List.of());
         fails(fr("restore", "--from", backups, "choice/"), ExitCode.USAGE, "is empty", good.toString());
         fails(fr("restore", "--from", empty, "--delete"), ExitCode.REFUSED, "the backup is empty");
