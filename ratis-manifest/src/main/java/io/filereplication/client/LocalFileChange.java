@@ -35,9 +35,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -321,9 +318,9 @@ final class LocalFileChange implements FileChange {
         CompletableFuture<?> recipe = offerRecipe(target, parts);
         try {
             add(opened(new Sources(node).concatenate(target, parts)), attributes);
-            recipe.get(RECIPE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (ExecutionException | TimeoutException e) {
-            LOG.debug("Members without the recipe will fetch {}", target, e);
+            if (!node.scheduler().await(recipe, RECIPE_TIMEOUT) || recipe.isCompletedExceptionally()) {
+                LOG.debug("Members without the recipe will fetch {}", target);
+            }
         } finally {
             recipe.cancel(false);
         }
@@ -383,7 +380,7 @@ final class LocalFileChange implements FileChange {
     @Override
     public List<FileEntry> commit() throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(submit());
+        return PendingCalls.await(node.scheduler(), submit());
     }
 
     @Override

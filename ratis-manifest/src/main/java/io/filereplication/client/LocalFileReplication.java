@@ -19,6 +19,7 @@ import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestStatistics;
+import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Surplus;
@@ -36,7 +37,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -54,6 +54,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileReplication.class);
     private static final Duration VIEW_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration VIEW_POLL = Duration.ofMillis(50);
+    private static final Duration DRAIN_POLL = Duration.ofMillis(20);
 
     private final LocalNode node;
     private final Supplier<CompletableFuture<Void>> barrier;
@@ -107,14 +108,14 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     public FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(commit(change -> change.put(path, source, attributes)));
+        return PendingCalls.await(node.scheduler(), commit(change -> change.put(path, source, attributes)));
     }
 
     @Override
     public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(commit(change -> change.put(path, source, attributes)));
+        return PendingCalls.await(node.scheduler(), commit(change -> change.put(path, source, attributes)));
     }
 
     @Override
@@ -210,7 +211,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(deleteAsync(path));
+        return PendingCalls.await(node.scheduler(), deleteAsync(path));
     }
 
     @Override
@@ -257,7 +258,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         node.checkMayBlock();
         long round = node.manifest().round();
         try {
-            var unused = node.writer().endRound(round).response().get();
+            var unused = node.scheduler().get(node.writer().endRound(round).response());
         } catch (ExecutionException e) {
             throw new IOException("The round could not be ended: " + Reasons.of(e), e);
         }
@@ -302,14 +303,14 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
-        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
+        Objects.requireNonNull(timeout, "timeout");
         CompletableFuture<FileEntry> done = new CompletableFuture<>();
         FileEntry registered = node.manifest().get(path);
         if (registered != null && !closed && node.files().isPublished(registered)) {
             // The timeout begins after the check, so that a short one does not fail for a file that is here.
             node.application().execute(() -> {
                 completeIfReadable(registered, done);
-                var unused = done.orTimeout(nanos, TimeUnit.NANOSECONDS);
+                var unused = node.scheduler().orTimeout(done, timeout);
             });
             return node.handOver(done);
         }
@@ -318,7 +319,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
             node.puller().hurry(registered);
         }
         checkOnArrival(node.puller().awaitLocal(path, atLeast), done);
-        return node.handOver(done.orTimeout(nanos, TimeUnit.NANOSECONDS));
+        return node.handOver(node.scheduler().orTimeout(done, timeout));
     }
 
     private void checkOnArrival(CompletableFuture<FileEntry> arrival, CompletableFuture<FileEntry> done) {
@@ -357,14 +358,11 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
-        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
         boolean isHere = node.puller().wants(entry)
                 && (node.files().isPublished(entry) || node.files().isPublishable(entry));
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
-        return node.handOver(node.writeQuorum()
-                .hold(List.of(file.trusting()), copies, isHere)
-                .thenApply(round -> entry)
-                .orTimeout(nanos, TimeUnit.NANOSECONDS));
+        CompletableFuture<Long> held = node.writeQuorum().hold(List.of(file.trusting()), copies, isHere);
+        return node.handOver(node.scheduler().orTimeout(held.thenApply(round -> entry), timeout));
     }
 
     @Override
@@ -643,6 +641,25 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     /** The number of unfinished puts and registrations of this node. */
     public int underWay() {
         return pending.size();
+    }
+
+    /** Implements {@code ReplicatedGroup.drain}. {@code server} serves this node's files. */
+    public boolean drain(FileServer server, Duration timeout) throws InterruptedException {
+        Deadline deadline = new Deadline(node.scheduler(), timeout);
+        server.pause();
+        boolean quiet = await(() -> underWay() == 0, deadline);
+        quiet &= node.puller().drain(deadline.left());
+        return await(() -> server.stats().transfers() == 0, deadline) && quiet;
+    }
+
+    private boolean await(BooleanSupplier reached, Deadline deadline) throws InterruptedException {
+        while (!reached.getAsBoolean()) {
+            if (deadline.isOver()) {
+                return false;
+            }
+            node.scheduler().sleep(DRAIN_POLL);
+        }
+        return true;
     }
 
     /** Fails all unfinished calls. Kept bytes stay for the next start. Idempotent. */

@@ -43,6 +43,8 @@ public record LocalNode(
         InstantSource clock) {
     /** Workers that copy and hash the files that are put here. They may block until the writer's queue has capacity. */
     public static final int WORKERS = 4;
+    /** Workers of the {@link Combiner}. */
+    public static final int BATCH_WORKERS = 2;
 
     public LocalNode {
         Objects.requireNonNull(self, "self");

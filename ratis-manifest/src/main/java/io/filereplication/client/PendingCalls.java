@@ -3,15 +3,20 @@ package io.filereplication.client;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.util.Collections;
+import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 
 /** The unfinished asynchronous calls of the application. They fail when the node is closed, so nobody waits for ever. Thread-safe. */
 final class PendingCalls {
-    private final Set<Runnable> aborts = ConcurrentHashMap.newKeySet();
+    /** In the order of the calls, so that a simulation can repeat a close. */
+    private final Set<Runnable> aborts = Collections.synchronizedSet(new LinkedHashSet<>());
+
     private volatile boolean closed;
 
     /** Registers {@code future}, so that it fails if this node is closed before it completes. */
@@ -33,13 +38,14 @@ final class PendingCalls {
     /** Fails all unfinished calls, and each later one. */
     void close() {
         closed = true;
-        aborts.forEach(Runnable::run);
+        List.copyOf(aborts).forEach(Runnable::run);
     }
 
     /** Waits for a call, and throws its failure as the blocking form of the call does. */
-    static <T> T await(CompletableFuture<T> future) throws IOException, StorageException, InterruptedException {
+    static <T> T await(Scheduler scheduler, CompletableFuture<T> future)
+            throws IOException, StorageException, InterruptedException {
         try {
-            return future.get();
+            return scheduler.get(future);
         } catch (ExecutionException e) {
             Throwable cause = Reasons.unwrap(e);
             if (cause instanceof IOException failure) {

@@ -49,6 +49,9 @@ import org.slf4j.LoggerFactory;
  */
 @SuppressWarnings("ReferenceEquality") // Compares log entries by identity.
 public final class Writer implements AutoCloseable {
+    /** One worker sends log entries. The others complete the futures. None waits for the queue. */
+    public static final int WORKERS = 3;
+
     private static final Logger LOG = LoggerFactory.getLogger(Writer.class);
     /** Changes share a log entry up to this many operations or bytes. A single change may have more. */
     private static final int SHARED_OPERATIONS = 2_000;

@@ -45,11 +45,6 @@ import org.slf4j.LoggerFactory;
 /** The layer of a group that transfers files: pulling, serving, the write quorum, and the application's {@link LocalFileReplication}. */
 final class GroupFiles {
     private static final Logger LOG = LoggerFactory.getLogger(GroupFiles.class);
-    /** Parallel requests to hold files. Up to three of them wait for the same member. */
-    private static final int HOLD_WORKERS = 24;
-    /** Each one tells one member about the uploads. */
-    private static final int FORWARD_WORKERS = 8;
-
     private final GroupRaft raft;
     private final PeerHealth health;
     private final AuthenticatedFetcher fetcher;
@@ -142,7 +137,7 @@ final class GroupFiles {
                 manifest,
                 this::hold,
                 health,
-                context.newScheduler("hold", HOLD_WORKERS),
+                context.newScheduler("hold", WriteQuorum.WORKERS),
                 fetching.progressTimeout(),
                 routes != null,
                 context.newLog());
@@ -153,7 +148,7 @@ final class GroupFiles {
         writeHealth = new WriteHealth(raft.writer(), context.scheduler());
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         Forwarder forwarder = new Forwarder(
-                self, members, this::hold, health, context.newScheduler("forward", FORWARD_WORKERS), routes != null);
+                self, members, this::hold, health, context.newScheduler("forward", Forwarder.WORKERS), routes != null);
         LocalNode local = new LocalNode(
                 self,
                 manifest,
@@ -173,8 +168,8 @@ final class GroupFiles {
                 raft.histories().transport(members::all),
                 context.newScheduler("trash", 1),
                 context.random());
-        replication = context.own(
-                new LocalFileReplication(local, raft.barrier()::await, trash, context.newScheduler("batches", 2)));
+        replication = context.own(new LocalFileReplication(
+                local, raft.barrier()::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */

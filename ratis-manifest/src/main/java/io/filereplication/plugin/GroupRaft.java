@@ -40,8 +40,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that uses Raft: the members, this node's right to vote, and the writer of log entries. */
 final class GroupRaft {
-    /** One worker sends log entries. The others complete the writer's futures. None waits for the writer's queue. */
-    private static final int WRITER_WORKERS = 3;
     /** A member that hangs blocks up to two workers, which close its connections. */
     private static final int CONNECTION_WORKERS = 64;
 
@@ -83,7 +81,7 @@ final class GroupRaft {
         GroupSettings settings = context.settings();
         NodeId self = context.self();
         members = new RaftMembership(context.server()::get, settings.group(), settings.addresses());
-        Scheduler scheduler = context.newScheduler("writer", WRITER_WORKERS);
+        Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
                 self, settings.group(), peers, node.properties(), node.parameters(), connections::executeSoon));

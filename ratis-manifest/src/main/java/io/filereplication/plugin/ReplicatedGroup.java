@@ -21,8 +21,6 @@ import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
-import io.filereplication.time.Deadline;
-import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -33,7 +31,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -52,16 +49,12 @@ import org.jspecify.annotations.Nullable;
 public final class ReplicatedGroup {
     private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
 
-    private static final Duration POLL = Duration.ofMillis(20);
-
     private final RaftGroupId id;
     private final GroupParts parts;
-    private final Scheduler time;
 
     ReplicatedGroup(GroupParts parts) {
         this.id = parts.context().settings().group();
         this.parts = parts;
-        this.time = parts.context().scheduler();
     }
 
     public RaftGroupId id() {
@@ -326,21 +319,7 @@ public final class ReplicatedGroup {
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        Deadline deadline = new Deadline(time, timeout);
-        pauseServing();
-        boolean quiet = await(() -> parts.files().replication().underWay() == 0, deadline);
-        quiet &= parts.files().puller().drain(deadline.left());
-        return await(() -> serveStats().transfers() == 0, deadline) && quiet;
-    }
-
-    private boolean await(BooleanSupplier reached, Deadline deadline) throws InterruptedException {
-        while (!reached.getAsBoolean()) {
-            if (deadline.isOver()) {
-                return false;
-            }
-            time.sleep(POLL);
-        }
-        return true;
+        return parts.files().replication().drain(parts.files().fileServer(), timeout);
     }
 
     @Override

@@ -31,6 +31,9 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe.
  */
 public final class Forwarder {
+    /** The workers of its scheduler. Each one tells one member about the uploads. */
+    public static final int WORKERS = 8;
+
     /** Further uploads wait for their turn. The origin chooses, because a chain needs the same uploads on all members. */
     public static final int MAX_UPLOADS = 8;
     /** The time after which an offer is repeated. */

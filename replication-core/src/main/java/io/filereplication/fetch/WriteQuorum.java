@@ -44,6 +44,9 @@ import org.slf4j.LoggerFactory;
  * such as a tree, so that a single put does not wait behind thousands of files.
  */
 public final class WriteQuorum {
+    /** The workers of its scheduler, for parallel requests to hold files. Up to three of them wait for the same member. */
+    public static final int WORKERS = 24;
+
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int MAX_MESSAGES_PER_QUEUE = 2;
     /** Leaves at least one message to each queue, and one of the member's four permits to the {@link Forwarder} and to other groups. */

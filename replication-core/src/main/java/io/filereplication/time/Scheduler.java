@@ -66,6 +66,16 @@ public interface Scheduler extends Ticker, AutoCloseable {
         }
     }
 
+    /** Like {@link CompletableFuture#get()}. A simulation runs other tasks in the meantime. */
+    default <T> T get(CompletableFuture<T> future) throws ExecutionException, InterruptedException {
+        return future.get();
+    }
+
+    /** Like {@link CompletableFuture#orTimeout}, so it also works after {@link #close()}. A simulation uses its own time. */
+    default <T> CompletableFuture<T> orTimeout(CompletableFuture<T> future, Duration timeout) {
+        return future.orTimeout(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
+    }
+
     /** Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays of a busy executor. */
     default boolean mayRunOnCaller() {
         return true;
