@@ -88,6 +88,10 @@
     </dependency>
   </dependencies>
 
+  <properties>
+    <simulation.tests.skip>false</simulation.tests.skip>
+  </properties>
+
   <build>
     <resources>
       <resource>
@@ -214,6 +218,36 @@
           <forkCount>${test.forks}</forkCount>
           <runOrder>reversealphabetical</runOrder>
         </configuration>
+        <executions>
+          <execution>
+            <id>default-test</id>
+            <configuration>
+              <excludes>
+                <exclude>**/simulation/**</exclude>
+              </excludes>
+            </configuration>
+          </execution>
+          <execution>
+            <!-- The simulation has its own process, because every logged error is a violation there. -->
+            <id>simulation</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
+                   Less inlining makes the compiler cheaper. -->
+              <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
+              <forkCount>1</forkCount>
+              <includes>
+                <include>**/simulation/*Test.java</include>
+              </includes>
+              <skip>${simulation.tests.skip}</skip>
+              <systemPropertyVariables>
+                <org.slf4j.simpleLogger.log.io.filereplication>error</org.slf4j.simpleLogger.log.io.filereplication>
+              </systemPropertyVariables>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -323,6 +357,57 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- With -Dtest=NAME, both executions of the tests would run it. -->
+      <id>chosen-tests</id>
+      <activation>
+        <property>
+          <name>test</name>
+        </property>
+      </activation>
+      <properties>
+        <simulation.tests.skip>true</simulation.tests.skip>
+      </properties>
+    </profile>
+    <profile>
+      <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify -->
+      <id>simulation</id>
+      <properties>
+        <simulation.class>SimulationMain</simulation.class>
+        <simulation.members>3,5,10,20,50</simulation.members>
+        <simulation.mb>200</simulation.mb>
+        <simulation.first>1</simulation.first>
+        <simulation.seeds>500</simulation.seeds>
+        <simulation.told>false</simulation.told>
+        <simulation.hashes>false</simulation.hashes>
+        <simulation.moves>false</simulation.moves>
+        <simulation.callers>false</simulation.callers>
+        <simulation.log>error</simulation.log>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>exec-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>simulation</id>
+                <phase>verify</phase>
+                <goals>
+                  <goal>exec</goal>
+                </goals>
+                <configuration>
+                  <executable>${java.home}/bin/java</executable>
+                  <inheritIo>true</inheritIo>
+                  <classpathScope>test</classpathScope>
+                  <commandlineArgs>-Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.members=${simulation.members} -Dsimulation.mb=${simulation.mb} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dsimulation.moves=${simulation.moves} -Dsimulation.callers=${simulation.callers} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.${simulation.class}</commandlineArgs>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
     <profile>
       <!-- mvn -B -ntp -q -Pfuzz-endpoint -Dfuzz.target=NAME -Dfuzz.seconds=60 -DskipTests -pl ratis-manifest -am verify -->
       <id>fuzz-endpoint</id>

@@ -33,10 +33,6 @@
     </dependency>
   </dependencies>
 
-  <properties>
-    <simulation.tests.skip>false</simulation.tests.skip>
-  </properties>
-
   <build>
     <plugins>
       <plugin>
@@ -50,29 +46,6 @@
                    leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
                    C1's code need not collect profiles then. -->
               <argLine>@{coverage.argLine} ${test.memory} -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
-              <excludes>
-                <exclude>**/simulation/**</exclude>
-              </excludes>
-            </configuration>
-          </execution>
-          <execution>
-            <!-- The simulation has its own process, because every logged error is a violation there. -->
-            <id>simulation</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
-                   Less inlining makes the compiler cheaper. -->
-              <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
-              <forkCount>1</forkCount>
-              <includes>
-                <include>**/simulation/*Test.java</include>
-              </includes>
-              <skip>${simulation.tests.skip}</skip>
-              <systemPropertyVariables>
-                <org.slf4j.simpleLogger.log.io.filereplication>error</org.slf4j.simpleLogger.log.io.filereplication>
-              </systemPropertyVariables>
             </configuration>
           </execution>
         </executions>
@@ -92,7 +65,7 @@
                   <excludes>
                     <exclude>org.apache.ratis</exclude>
                   </excludes>
-                  <message>The core is tested and simulated without a cluster.</message>
+                  <message>The core is tested without a cluster.</message>
                 </bannedDependencies>
               </rules>
             </configuration>
@@ -132,18 +105,6 @@
 
   <profiles>
     <profile>
-      <!-- With -Dtest=NAME, both executions of the tests would run it. -->
-      <id>chosen-tests</id>
-      <activation>
-        <property>
-          <name>test</name>
-        </property>
-      </activation>
-      <properties>
-        <simulation.tests.skip>true</simulation.tests.skip>
-      </properties>
-    </profile>
-    <profile>
       <!-- mvn -B -ntp -q -Pfuzz -Dfuzz.target=NAME -Dfuzz.seconds=60 -pl replication-core verify -->
       <id>fuzz</id>
       <properties>
@@ -176,44 +137,6 @@
                   <classpathScope>test</classpathScope>
                   <workingDirectory>${project.build.directory}</workingDirectory>
                   <commandlineArgs>-Xmx1g -Dfuzz.target=${fuzz.target} -Dorg.slf4j.simpleLogger.defaultLogLevel=off -Dorg.slf4j.simpleLogger.log.io.filereplication=off -classpath %classpath com.code_intelligence.jazzer.Jazzer --target_class=io.filereplication.fuzz.JazzerEntry --instrumentation_includes=io.filereplication.** --disabled_hooks=.* -max_total_time=${fuzz.seconds} -max_len=4096 -timeout=20 ${project.build.testOutputDirectory}/fuzz/${fuzz.target}</commandlineArgs>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
-    </profile>
-    <profile>
-      <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify -->
-      <id>simulation</id>
-      <properties>
-        <simulation.class>SimulationMain</simulation.class>
-        <simulation.members>3,5,10,20,50</simulation.members>
-        <simulation.mb>200</simulation.mb>
-        <simulation.first>1</simulation.first>
-        <simulation.seeds>500</simulation.seeds>
-        <simulation.told>false</simulation.told>
-        <simulation.hashes>false</simulation.hashes>
-        <simulation.moves>false</simulation.moves>
-        <simulation.log>error</simulation.log>
-      </properties>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.codehaus.mojo</groupId>
-            <artifactId>exec-maven-plugin</artifactId>
-            <executions>
-              <execution>
-                <id>simulation</id>
-                <phase>verify</phase>
-                <goals>
-                  <goal>exec</goal>
-                </goals>
-                <configuration>
-                  <executable>${java.home}/bin/java</executable>
-                  <inheritIo>true</inheritIo>
-                  <classpathScope>test</classpathScope>
-                  <commandlineArgs>-Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.members=${simulation.members} -Dsimulation.mb=${simulation.mb} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dsimulation.moves=${simulation.moves} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.${simulation.class}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

@@ -1,0 +1,592 @@
+package io.filereplication.simulation;
+
+import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.OpenFile;
+import io.filereplication.PrefixDigests;
+import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.pull.PullerConfig;
+import io.filereplication.store.TrashLimits;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.ReadableByteChannel;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.Random;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+
+/**
+ * Concurrent callers of the whole API, on three paths and with three contents, so that their calls meet. They come in short bursts. After
+ * each burst the faults end, and then every call must end and every change must be published. Continuous calls would hide a lost event.
+ */
+final class Callers {
+    /** The attribute that tells the puts of equal contents apart. */
+    static final String CALL = "call";
+
+    private static final List<FilePath> PATHS =
+            Stream.of("a", "b", "d/x").map(FilePath::of).toList();
+    private static final long SECOND = 1_000_000_000L;
+    private static final int BURSTS = 12;
+    /** More than a change leaves open, so that it keeps its first files before the commit. */
+    private static final int LARGE_CHANGE_FILES = 33;
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    /** A small disk has this much space besides the files that are there. */
+    private static final int MAX_FREE_BYTES = 2 * PrefixDigests.CHUNK_BYTES;
+
+    /** The conditions of a burst. Callers are interrupted and cancel their calls in each. */
+    private enum Conditions {
+        /** No call may fail, except by a conflict. */
+        CALM,
+        /** The log is slow. */
+        LOADED,
+        /** The disks are nearly full. */
+        SHORT_OF_SPACE,
+        FAULTY
+    }
+
+    /** The nodes of one seed. They have the default limits, except for the scans and the trash. */
+    record Settings(int nodes, boolean scans, TrashLimits trash) implements Variant {
+        static Settings draw(SplittableRandom random) {
+            // A trash of two blocks makes the collector end a round every second.
+            TrashLimits tiny = new TrashLimits(Duration.ofDays(1), OptionalLong.of(8 << 10));
+            return new Settings(
+                    random.nextInt(4) == 0 ? 1 : 3,
+                    random.nextInt(3) == 0,
+                    random.nextInt(3) == 0 ? tiny : TrashLimits.DEFAULT);
+        }
+
+        @Override
+        public boolean hasCallers() {
+            return true;
+        }
+
+        @Override
+        public int nodes(int drawn) {
+            return nodes;
+        }
+
+        @Override
+        public boolean hasSmallLimits() {
+            return false;
+        }
+
+        @Override
+        public PullerConfig.Builder config(PullerConfig.Builder config) {
+            return config.catchUpInterval(scans ? Duration.ofMinutes(1) : Duration.ofDays(100));
+        }
+    }
+
+    private final World world;
+    private final Kernel kernel;
+    private final Faults faults;
+    private final Disturbance disturbance;
+    private final Ending ending;
+    private final List<byte[]> contents = new ArrayList<>();
+    private final List<Task> callers = new ArrayList<>();
+    /** The callers that were interrupted in this burst, or have cancelled a call. */
+    private final Set<Task> disturbed = new HashSet<>();
+
+    /** The nodes that could not open a file after the last burst. */
+    private final Set<SimulatedNode> recovering = new HashSet<>();
+
+    private Conditions conditions = Conditions.CALM;
+    private long burstStep;
+    /** Half of the calls of a burst use this path and this content. */
+    private FilePath hotPath = PATHS.get(0);
+
+    private int hotContent;
+    private int calls;
+
+    Callers(World world, Disturbance disturbance, Ending ending) {
+        this.world = world;
+        this.kernel = world.kernel();
+        this.faults = world.faults();
+        this.disturbance = disturbance;
+        this.ending = ending;
+        int size = 4 + faults.below(3_000);
+        contents.add(world.book().newContent(size));
+        contents.add(world.book().newContent(faults.below(8) == 0 ? 0 : size));
+        contents.add(world.book().newContent(faults.below(3) == 0 ? PrefixDigests.CHUNK_BYTES + size : size + 1));
+    }
+
+    /** Returns false if the cluster has not come to rest after a burst. */
+    boolean run() {
+        faults.end();
+        world.nodes().forEach(SimulatedNode::start);
+        boolean isAtRest = ending.settle();
+        for (int burst = 0; burst < BURSTS && isAtRest; burst++) {
+            burst();
+            isAtRest = ending.settle();
+            if (isAtRest) {
+                world.nodes().forEach(this::requireReadable);
+                kernel.pause(
+                        faults.below(4) == 0
+                                ? 70 * SECOND
+                                : faults.between(0, SECOND)); // rounds end, and the trash fills
+            }
+        }
+        if (isAtRest) {
+            repair();
+        }
+        return isAtRest;
+    }
+
+    private void burst() {
+        conditions = any(List.of(
+                Conditions.CALM, Conditions.CALM, Conditions.LOADED, Conditions.SHORT_OF_SPACE, Conditions.FAULTY));
+        kernel.note("burst " + conditions, 0);
+        burstStep = kernel.steps();
+        hotPath = any(PATHS);
+        hotContent = faults.below(contents.size());
+        callers.clear();
+        disturbed.clear();
+        switch (conditions) {
+            case CALM -> {}
+            case LOADED -> {
+                faults.load();
+                running(any(world.nodes())).raft().delay(faults.between(0, 2 * SECOND), 60 * SECOND);
+            }
+            case SHORT_OF_SPACE -> {
+                hotContent = contents.size() - 1; // the largest
+                world.nodes().forEach(node -> node.leaveFreeBytes(faults.below(MAX_FREE_BYTES)));
+            }
+            case FAULTY -> faults.begin();
+        }
+
+        long spread = any(List.of(1L, SECOND / 100, SECOND));
+        SimulatedNode node = any(world.nodes());
+        for (int left = 1 + faults.below(5); left > 0; left--) {
+            node = faults.below(2) == 0 ? node : any(world.nodes());
+            begin(node, faults.between(0, spread));
+        }
+        if (faults.below(2) == 0) {
+            interrupt(any(callers));
+        }
+        if (conditions == Conditions.CALM && faults.below(4) == 0) {
+            kernel.pause(faults.between(0, spread));
+            drain(running(node));
+        }
+        for (int left = conditions == Conditions.FAULTY ? 1 + faults.below(3) : 0; left > 0; left--) {
+            kernel.pause(faults.between(0, SECOND / 2));
+            disturbance.harmBriefly(any(world.nodes()));
+        }
+        long until = kernel.now() + (conditions == Conditions.LOADED ? 40 : 10) * SECOND;
+        while (disturbance.isActive()
+                || (kernel.now() < until && callers.stream().anyMatch(task -> task.state != Task.State.ENDED))) {
+            kernel.pause(SECOND / 2);
+            world.checks().everyNode();
+        }
+    }
+
+    private void begin(SimulatedNode node, long delayNanos) {
+        Life life = running(node);
+        callers.add(kernel.spawn(life.process(), "caller", () -> {
+            kernel.pause(delayNanos);
+            for (int left = 1 + faults.below(3); left > 0; left--) {
+                call(life);
+            }
+        }));
+    }
+
+    /** Interrupts the caller at one of its next steps. */
+    private void interrupt(Task caller) {
+        int[] steps = {faults.below(40)};
+        kernel.spawn(kernel.world(), "interrupt", () -> {
+            kernel.awaitMoment(() -> kernel.current() == caller && steps[0]-- == 0, 2 * SECOND);
+            disturbed.add(caller);
+            kernel.interrupt(caller);
+        });
+    }
+
+    private void drain(Life life) {
+        kernel.spawn(
+                life.process(),
+                "drain",
+                () -> life.calls().make("drain", () -> {
+                    if (!life.drainAll(TIMEOUT)) {
+                        world.checks()
+                                .violated(
+                                        life.node(),
+                                        "drain waited in vain for the puts of its node, although nothing failed");
+                    }
+                }));
+    }
+
+    private static Life running(SimulatedNode node) {
+        return Objects.requireNonNull(node.life(), "Each burst begins with all nodes");
+    }
+
+    private <T> T any(List<T> list) {
+        return list.get(faults.below(list.size()));
+    }
+
+    // The calls.
+
+    private void call(Life life) {
+        Calls api = life.calls();
+        int what = faults.below(100);
+        FilePath path = faults.below(2) == 0 ? hotPath : any(PATHS);
+        if (world.nodes().size() == 1 && what < 8) {
+            largeChange(api, path); // cheap without peers
+        } else if (what < 22) {
+            put(api, path);
+        } else if (what < 50) {
+            commit(api, "change", (change, request) -> fill(api.files(), change, request));
+        } else if (what < 56) {
+            api.delete(path);
+        } else if (what < 64) {
+            recreate(api);
+        } else if (what < 72) {
+            overwrite(life, path);
+        } else if (what < 76) {
+            api.restore();
+        } else if (what < 79) {
+            api.emptyTrash(faults.below(2) == 0 ? "" : path.value());
+        } else if (what < 81) {
+            largeChange(api, path);
+        } else if (what < 83) {
+            rewrite(api, path);
+        } else if (what < 90) {
+            commit(
+                    api,
+                    "conflict",
+                    (change, request) -> add(change, request, path).expect(path, null));
+        } else {
+            read(life, path);
+        }
+        Thread.interrupted();
+    }
+
+    private byte[] content() {
+        return faults.below(2) == 0 ? contents.get(hotContent) : any(contents);
+    }
+
+    private Attributes attributes() {
+        return faults.below(2) == 0 ? Attributes.NONE : Attributes.of(Map.of(CALL, String.valueOf(++calls)));
+    }
+
+    private void put(Calls api, FilePath path) {
+        byte[] content = content();
+        Attributes attributes = attributes();
+        boolean isAsync = faults.below(3) == 0;
+        judge(api, "put", request -> {
+            ReadableByteChannel source = request.put(path, content, attributes);
+            return List.of(
+                    isAsync
+                            ? awaitOrCancel(api, api.files().putAsync(path, world.fileWith(content), attributes))
+                            : api.files().put(path, source, attributes));
+        });
+    }
+
+    /** A busy writer. */
+    private void rewrite(Calls api, FilePath path) {
+        for (int i = 0; i < 15; i++) {
+            byte[] content = contents.get(i % 2);
+            judge(
+                    api,
+                    "rewrite",
+                    request -> List.of(
+                            api.files().put(path, request.put(path, content, Attributes.NONE), Attributes.NONE)));
+            kernel.pause(SECOND / 2);
+        }
+    }
+
+    /** Deletes files, and then puts some paths again in one change, without waiting in between. */
+    private void recreate(Calls api) {
+        List<FileEntry> before =
+                PATHS.stream().map(api.files()::get).filter(Objects::nonNull).toList();
+        List<FilePath> paths = somePaths();
+        for (FilePath path : somePaths()) {
+            api.make("delete", () -> {
+                var unused = api.files().deleteAsync(path);
+            });
+        }
+        commit(api, "recreate", (change, request) -> {
+            for (FilePath path : paths) {
+                byte[] content = before.stream()
+                        .filter(entry -> entry.path().equals(path) && faults.below(2) == 0)
+                        .map(this::contentOf)
+                        .findFirst()
+                        .orElseGet(() -> content());
+                change.put(path, request.put(path, content, Attributes.NONE), Attributes.NONE);
+            }
+        });
+    }
+
+    private List<FilePath> somePaths() {
+        List<FilePath> paths = new ArrayList<>(PATHS);
+        Collections.shuffle(paths, new Random(faults.below(1 << 30)));
+        return paths.subList(0, any(List.of(1, 2, 2, 3)));
+    }
+
+    /** A change that stays open for a while. Its other files are equal in each change, so most do not travel again. */
+    private void largeChange(Calls api, FilePath path) {
+        commit(api, "large change", (change, request) -> {
+            add(change, request, path);
+            for (int i = 0; i < LARGE_CHANGE_FILES; i++) {
+                FilePath other = FilePath.of("tree/" + i);
+                change.put(other, request.put(other, contents.get(0), Attributes.NONE), Attributes.NONE);
+            }
+            kernel.pause(faults.between(0, 3 * SECOND));
+        });
+    }
+
+    /** Renames a new file over the path, and registers it. Not while the registration may fail, which would leave a damaged node. */
+    private void overwrite(Life life, FilePath path) {
+        boolean mayFail = conditions == Conditions.FAULTY || conditions == Conditions.SHORT_OF_SPACE;
+        if (!mayFail && !Objects.requireNonNull(life.switching()).isHeld()) {
+            life.node().overwrite(path, content());
+            Task registering =
+                    kernel.spawn(life.process(), "register", () -> life.calls().register(path));
+            while (registering.state != Task.State.ENDED) {
+                kernel.pause(SECOND / 50);
+            }
+        }
+    }
+
+    private FileChange add(FileChange change, Promises.Request request, FilePath path)
+            throws IOException, StorageException {
+        byte[] content = content();
+        Attributes attributes = attributes();
+        ReadableByteChannel source = request.put(path, content, attributes);
+        switch (faults.below(6)) {
+            case 0 -> Calls.write(change, path, source, attributes);
+            case 1 ->
+                change.put(path, Source.stream(content, sent -> true), Attributes.NONE)
+                        .attributes(path, attributes);
+            default -> change.put(path, source, attributes);
+        }
+        return change;
+    }
+
+    private void fill(FileReplication files, FileChange change, Promises.Request request)
+            throws IOException, StorageException, InterruptedException {
+        List<FilePath> targets = somePaths();
+        List<FilePath> movable = new ArrayList<>(PATHS);
+        movable.removeAll(targets);
+        for (FilePath target : targets) {
+            FileEntry source = files.get(any(PATHS));
+            int what = faults.below(source == null ? 6 : 12);
+            if (what < 5) {
+                add(change, request, target);
+            } else if (what == 5) {
+                change.delete(target);
+            } else if (what < 8 && movable.remove(source.path())) {
+                request.reuse(target, contentOf(source), source.attributes());
+                change.move(source, target);
+            } else if (what == 8) {
+                change.restore(at(target, source), request.put(target, contentOf(source), Attributes.NONE));
+            } else {
+                Attributes attributes = attributes();
+                request.reuse(target, contentOf(source), attributes);
+                switch (what % 3) {
+                    case 0 -> change.copy(source, target, attributes);
+                    case 1 -> change.copyInBackground(source, target, attributes);
+                    default -> change.concatenate(target, List.of(source), attributes);
+                }
+            }
+            if (faults.below(8) == 0) {
+                change.expect(target, files.get(target));
+            }
+        }
+        if (faults.below(8) == 0
+                && world.nodes().stream().allMatch(node -> PATHS.stream().allMatch(node::wants))) {
+            request.copies(world.nodes().size());
+            change.copies(world.nodes().size());
+        }
+    }
+
+    /** The entry of a backup that had this content at {@code path}. */
+    private static FileEntry at(FilePath path, FileEntry source) {
+        return new FileEntry(
+                path,
+                source.sha256(),
+                source.sizeBytes(),
+                source.originNodeId(),
+                Instant.EPOCH.plusSeconds(source.lsn().index()),
+                Attributes.NONE,
+                source.contentLsn(),
+                source.lsn());
+    }
+
+    private byte[] contentOf(FileEntry entry) {
+        return Objects.requireNonNull(world.book().contentOf(entry.sha256()));
+    }
+
+    private interface Filling {
+        void fill(FileChange change, Promises.Request request)
+                throws IOException, StorageException, InterruptedException;
+    }
+
+    private void commit(Calls api, String name, Filling filling) {
+        judge(api, name, request -> {
+            try (FileChange change = api.files().change()) {
+                filling.fill(change, request);
+                return switch (faults.below(20)) {
+                    case 0 ->
+                        throw new ChangeRefusedException(
+                                ChangeRefusedException.Reason.CONFLICT, "The caller drops it", Map.of());
+                    case 1, 2 -> awaitOrCancel(api, api.files().commitIf(change, () -> faults.below(4) > 0));
+                    case 3, 4, 5, 6, 7, 8 -> awaitOrCancel(api, change.commitAsync());
+                    default -> change.commit();
+                };
+            }
+        });
+    }
+
+    private <T> T awaitOrCancel(Calls api, CompletableFuture<T> result)
+            throws IOException, StorageException, InterruptedException {
+        if (faults.below(4) == 0) {
+            disturbed.add(kernel.current());
+            kernel.pause(faults.between(0, faults.below(2) == 0 ? 1_000 : SECOND / 50));
+            result.cancel(true);
+        }
+        return api.await(result);
+    }
+
+    /** Makes a call that puts files. If its caller supplies the bytes and nothing fails, only a conflict may reject it. */
+    private void judge(Calls api, String name, Calls.Put put) {
+        api.put(name, request -> {
+            try {
+                return put.make(request);
+            } catch (IOException | StorageException e) {
+                boolean isConflict = e instanceof ChangeRefusedException rejection
+                        && rejection.reason() == ChangeRefusedException.Reason.CONFLICT;
+                boolean isWanted =
+                        world.nodes().stream().allMatch(node -> PATHS.stream().allMatch(node::wants));
+                if (conditions == Conditions.CALM
+                        && isWanted
+                        && !isConflict
+                        && request.suppliesAllBytes()
+                        && !disturbed.contains(kernel.current())) {
+                    world.checks()
+                            .violated(
+                                    api.node(),
+                                    "a put failed, although only other callers were disturbed"
+                                            + world.promises().causeOfLostDigests(api.node()) + ": " + e);
+                }
+                throw e;
+            }
+        });
+    }
+
+    // Reads.
+
+    private void read(Life life, FilePath path) {
+        Calls api = life.calls();
+        LocalFileReplication files = api.files();
+        FileEntry entry = files.get(path);
+        int what = faults.below(entry == null ? 2 : 6);
+        api.make("read", () -> {
+            switch (what) {
+                case 0 -> {
+                    long committed = world.log().lastIndex();
+                    api.await(files.awaitCurrent());
+                    if (life.manifest().appliedIndex() < committed) {
+                        world.checks()
+                                .violated(
+                                        life.node(),
+                                        "awaitCurrent completed before entry " + committed + " was applied");
+                    }
+                }
+                case 1 -> view(life);
+                case 2 -> api.await(files.awaitLocal(path, Duration.ofSeconds(5)));
+                case 3 -> api.await(files.awaitCopies(entry, 1, Duration.ofSeconds(5)));
+                case 4 -> files.verify(entry, 0);
+                default -> requireContent(life, entry, files.open(entry));
+            }
+        });
+    }
+
+    private void view(Life life) throws StorageException, InterruptedException {
+        Path directory = Path.of("view-" + ++calls);
+        FileReplication.View view = life.calls().files().view("", directory, Duration.ofSeconds(5));
+        Map<String, byte[]> shown = life.node().takeView(directory);
+        List<FileEntry> wanted = world.log().stateAt(view.logIndex()).entries().values().stream()
+                .filter(life.node()::wants)
+                .toList();
+        boolean isRight = view.files().equals(wanted)
+                && shown.size() == wanted.size()
+                && wanted.stream()
+                        .allMatch(entry -> Arrays.equals(shown.get(entry.path().value()), contentOf(entry))
+                                || life.node().damagedAt() >= 0);
+        if (!isRight) {
+            world.checks().violated(life.node(), "a view is not the manifest at its index: " + view);
+        }
+    }
+
+    private void requireContent(Life life, FileEntry entry, OpenFile file) throws StorageException {
+        try (file) {
+            ByteBuffer bytes = ByteBuffer.allocate((int) entry.sizeBytes());
+            while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
+                kernel.note("read", bytes.position());
+            }
+            if (!Arrays.equals(bytes.array(), contentOf(entry)) && life.node().damagedAt() < 0) {
+                world.checks().violated(life.node(), "a reader of " + entry + " got other bytes");
+            }
+        }
+    }
+
+    /** Each published file can be opened at once, unless the burst had faults or the node is still recovering from earlier ones. */
+    private void requireReadable(SimulatedNode node) {
+        Life life = running(node);
+        boolean isHealthy = !recovering.remove(node) && conditions != Conditions.FAULTY && node.damagedAt() < burstStep;
+        for (FilePath path : PATHS) {
+            FileEntry entry = life.manifest().get(path);
+            if (node.injured().contains(path)) {
+                recovering.add(node);
+            } else if (entry != null && node.wants(entry)) {
+                try {
+                    life.calls().files().open(entry).close();
+                } catch (IOException | StorageException e) {
+                    recovering.add(node);
+                    if (isHealthy
+                            && !node.unrecorded().contains(path)) { // a file that was written in place is hashed first
+                        world.checks()
+                                .violated(
+                                        node,
+                                        "an intact published file cannot be opened"
+                                                + world.promises().causeOfLostDigests(node) + ": " + e);
+                    }
+                }
+            }
+        }
+    }
+
+    /** Nothing has noticed the damage so far, and only a scan deletes the bytes of failed puts. An operator does both. */
+    private void repair() {
+        for (SimulatedNode node : world.nodes()) {
+            Life life = running(node);
+            kernel.spawn(
+                    life.process(),
+                    "repair",
+                    () -> life.calls().make("verify", () -> {
+                        for (FileEntry entry : life.calls().files().list("", null, Manifest.MAX_PAGE)) {
+                            if (node.injured().contains(entry.path())) {
+                                var unused = life.calls().files().verify(entry, 0);
+                            }
+                        }
+                        life.puller().runCatchUp();
+                    }));
+        }
+    }
+}

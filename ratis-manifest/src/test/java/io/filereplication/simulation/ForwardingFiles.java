@@ -1,0 +1,287 @@
+package io.filereplication.simulation;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PendingFile;
+import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PutFile;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Local files that do what others do: the ground of those that do one thing otherwise. */
+class ForwardingFiles implements LocalFiles {
+    private final LocalFiles files;
+
+    ForwardingFiles(LocalFiles files) {
+        this.files = files;
+    }
+
+    @Override
+    public @Nullable PublishedFile published(FilePath path) {
+        return files.published(path);
+    }
+
+    @Override
+    public boolean isPublished(FileEntry entry) {
+        return files.isPublished(entry);
+    }
+
+    @Override
+    public List<PublishedFile> page(@Nullable FilePath after, int limit) {
+        return files.page(after, limit);
+    }
+
+    @Override
+    public Presence lookUp(FileEntry entry) throws StorageException {
+        return files.lookUp(entry);
+    }
+
+    @Override
+    public boolean exists(FilePath path) throws StorageException {
+        return files.exists(path);
+    }
+
+    @Override
+    public Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException {
+        return files.verify(entry, bytesPerSecond);
+    }
+
+    @Override
+    public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
+        return files.arrival(path, sha256, sizeBytes);
+    }
+
+    @Override
+    public void doubt(FilePath path, Sha256 sha256) throws StorageException {
+        files.doubt(path, sha256);
+    }
+
+    @Override
+    public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+        return files.open(path, sha256, sizeBytes);
+    }
+
+    @Override
+    public void unpublished(String prefix, Found each) throws StorageException {
+        files.unpublished(prefix, each);
+    }
+
+    @Override
+    public Map<FilePath, String> undeleted() {
+        return files.undeleted();
+    }
+
+    @Override
+    public void opened() throws StorageException {
+        files.opened();
+    }
+
+    @Override
+    public @Nullable String distrust() {
+        return files.distrust();
+    }
+
+    @Override
+    public @Nullable Journaled journaled() {
+        return files.journaled();
+    }
+
+    @Override
+    public Surplus surplus() throws StorageException {
+        return files.surplus();
+    }
+
+    @Override
+    public void trust() throws StorageException {
+        files.trust();
+    }
+
+    @Override
+    public PartialFile receive(FileEntry entry) throws StorageException {
+        return files.receive(entry);
+    }
+
+    @Override
+    public boolean hasSpace(long bytes) throws StorageException {
+        return files.hasSpace(bytes);
+    }
+
+    @Override
+    public PartialFile prefetch(FileEntry upload) throws StorageException {
+        return files.prefetch(upload);
+    }
+
+    @Override
+    public PartialFile receive(FileEntry entry, PartialFile prefetched) throws StorageException {
+        return files.receive(entry, prefetched);
+    }
+
+    @Override
+    public List<Optional<StorageException>> keep(List<Whole> whole) {
+        return files.keep(whole);
+    }
+
+    @Override
+    public List<Long> hold(List<FileEntry> whole, boolean mayLink) throws StorageException {
+        return files.hold(whole, mayLink);
+    }
+
+    @Override
+    public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
+        return files.rehash(entry, progress);
+    }
+
+    @Override
+    public boolean isPublishable(FileEntry entry) {
+        return files.isPublishable(entry);
+    }
+
+    @Override
+    public long received(FileEntry entry) throws StorageException {
+        return files.received(entry);
+    }
+
+    @Override
+    public List<FileEntry> allPublished() {
+        return files.allPublished();
+    }
+
+    @Override
+    public boolean link(List<FileEntry> entries, Path directory) throws StorageException {
+        return files.link(entries, directory);
+    }
+
+    @Override
+    public List<DeletedFile> displaced() {
+        return files.displaced();
+    }
+
+    @Override
+    public long lastSwitch() {
+        return files.lastSwitch();
+    }
+
+    @Override
+    public boolean isKept(FileEntry entry) {
+        return files.isKept(entry);
+    }
+
+    @Override
+    public Changed publish(List<FileEntry> kept) {
+        return files.publish(kept);
+    }
+
+    @Override
+    public Changed change(List<FileEntry> kept, List<FilePath> removed, BooleanSupplier isDue) {
+        return files.change(kept, removed, isDue);
+    }
+
+    @Override
+    public List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException {
+        return files.remove(paths);
+    }
+
+    @Override
+    public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
+        files.deregistered(entries, puts);
+    }
+
+    @Override
+    public List<FilePath> leftovers() {
+        return files.leftovers();
+    }
+
+    @Override
+    public void collect() throws StorageException {
+        files.collect();
+    }
+
+    @Override
+    public PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
+        return files.beginPut(path, sizeHint);
+    }
+
+    @Override
+    public List<Placed> keepPlaced(List<FilePath> paths) {
+        return files.keepPlaced(paths);
+    }
+
+    @Override
+    public Stream<DeletedFile> deleted(String prefix) {
+        return files.deleted(prefix);
+    }
+
+    @Override
+    public boolean isInTrash(FileEntry entry) throws StorageException {
+        return files.isInTrash(entry);
+    }
+
+    @Override
+    public TrashStatus trash() {
+        return files.trash();
+    }
+
+    @Override
+    public Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
+        return files.emptyTrash(path, timeout);
+    }
+
+    @Override
+    public PendingFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException {
+        return files.keepDeleted(file);
+    }
+
+    @Override
+    public void attributesChanged(FileEntry entry) {
+        files.attributesChanged(entry);
+    }
+
+    @Override
+    public @Nullable PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException {
+        return files.keepLinked(source, target);
+    }
+
+    @Override
+    public @Nullable PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
+        return files.keepToCopy(source, target);
+    }
+
+    @Override
+    public String scrub() {
+        return files.scrub();
+    }
+
+    @Override
+    public void recordScrub(String progress) throws StorageException {
+        files.recordScrub(progress);
+    }
+
+    @Override
+    public void close() {
+        files.close();
+    }
+
+    @Override
+    public void watchSwitches(Consumer<Switched> watcher) {
+        files.watchSwitches(watcher);
+    }
+
+    @Override
+    public long[] inodes(List<FileEntry> entries) {
+        return files.inodes(entries);
+    }
+}

@@ -1,0 +1,637 @@
+package io.filereplication.simulation;
+
+import io.filereplication.FileToHold;
+import io.filereplication.GroupId;
+import io.filereplication.HoldAnswer;
+import io.filereplication.Membership;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.client.LocalFileReplication;
+import io.filereplication.client.LocalNode;
+import io.filereplication.client.ReadBarrier;
+import io.filereplication.client.TrashRequests;
+import io.filereplication.client.WriteHealth;
+import io.filereplication.client.Writer;
+import io.filereplication.client.WriterSettings;
+import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.FetchConfig;
+import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Forwarder;
+import io.filereplication.fetch.OriginFirstResolver;
+import io.filereplication.fetch.PeerHealth;
+import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.WriteQuorum;
+import io.filereplication.log.NodeLog;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.pull.PullProbe;
+import io.filereplication.pull.Puller;
+import io.filereplication.pull.PullerConfig;
+import io.filereplication.pull.PullerHost;
+import io.filereplication.pull.PullerPeers;
+import io.filereplication.serve.AnswerChannel;
+import io.filereplication.serve.FileServer;
+import io.filereplication.serve.ServeCapacity;
+import io.filereplication.serve.ServeConfig;
+import io.filereplication.status.TermReport;
+import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.Store;
+import io.filereplication.store.StoreHost;
+import io.filereplication.store.StoreHost.Wanted;
+import io.filereplication.time.BandwidthLimits;
+import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.wire.Credentials;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.InstantSource;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.Random;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** One life of a node's process, wired as the plugin wires it: the real client, manifest, puller, server and store, with their real pools. */
+final class Life {
+    static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000f11e");
+
+    private static final int SERVING = 8;
+    /** With the default limits, serving and hold requests do not lack threads. */
+    private static final int MANY_THREADS = 64;
+    /** So many fetches for other members are seldom exceeded. */
+    private static final int HOLDING = 3;
+
+    private static final Duration HOLD_TIMEOUT = Duration.ofSeconds(20);
+    /** Beyond what disks that are slow and machines that stand still take from it. */
+    private static final long LONGEST_CLOSE_NANOS = 1_000_000_000L;
+
+    private final SimulatedNode node;
+    private final World world;
+    private final Kernel kernel;
+    private final SimulatedProcess process;
+    private final VirtualScheduler scheduler;
+    private final UUID writerId;
+    private final Manifest manifest;
+    private final RaftClient raft;
+    private final ApplyLoop apply;
+    private final boolean isSmall;
+    private final PullerConfig config;
+    private final BandwidthLimits<NodeId> incoming;
+    private final BandwidthLimits<NodeId> outgoing;
+    private final Meter meter;
+    private final PartialHistory partialHistory;
+    private final Application application;
+    private final ClusterSecrets secrets;
+    private int serving;
+    /** The pools besides that of the puller, in the order of their creation. */
+    private final List<VirtualScheduler> pools = new ArrayList<>();
+
+    private boolean closing;
+    private boolean paused;
+    private boolean membersKnown;
+    private @Nullable Store store;
+    private @Nullable LocalFiles files;
+    /** Held by whoever changes published names. */
+    private @Nullable VirtualLock switching;
+
+    private @Nullable FileServer server;
+    private @Nullable Puller puller;
+    private @Nullable Fetcher fetcher;
+    private @Nullable Writer writer;
+    private @Nullable ReadBarrier barrier;
+    private @Nullable TrashRequests trash;
+    private @Nullable Calls calls;
+    private @Nullable VirtualScheduler client;
+    /** The voters that the write quorum has read, by round. */
+    private final NavigableMap<Long, Set<Set<NodeId>>> votersByRound = new TreeMap<>();
+
+    private boolean declinesUploads;
+
+    private @Nullable PullProbe probe;
+    /** The uploads that other members have offered. */
+    private final Set<Sha256> offered = new LinkedHashSet<>();
+
+    Life(SimulatedNode node) {
+        this.node = node;
+        this.world = node.world();
+        this.kernel = world.kernel();
+        this.process = node.process();
+        this.isSmall = world.variant().hasSmallLimits();
+        this.config = world.variant()
+                .config((isSmall ? settings() : PullerConfig.defaults()).filter((path, attributes) -> node.wants(path)))
+                .selfNodeId(node.id())
+                .build();
+        this.scheduler = new VirtualScheduler(kernel, process, config.threads() + Store.SYNC_THREADS);
+        this.incoming = new BandwidthLimits<>(scheduler);
+        this.outgoing = new BandwidthLimits<>(scheduler);
+        this.meter = new Meter(kernel, config.workers() + 1 + HOLDING);
+        this.partialHistory = new PartialHistory(this);
+        this.application = new Application(this);
+        this.secrets = world.rotation().of(node.number());
+        this.writerId = new UUID(node.number(), world.faults().between(1, Long.MAX_VALUE - 1));
+        this.apply = new ApplyLoop(node, writerId);
+        this.manifest = apply.manifest();
+        this.raft = new RaftClient(this);
+    }
+
+    /** Small bounds and short pauses, so that every one of them is met. */
+    private static PullerConfig.Builder settings() {
+        return PullerConfig.defaults()
+                .workers(2)
+                .queueSize(4)
+                .waitingSize(3)
+                .attempts(2)
+                .initialBackoff(Duration.ofMillis(500))
+                .maxBackoff(Duration.ofSeconds(4))
+                .maxFailedBackoff(Duration.ofSeconds(16))
+                .catchUpInterval(Duration.ofSeconds(60))
+                .scrubInterval(Duration.ofSeconds(90));
+    }
+
+    void begin() {
+        world.checks().manifestMoved(node);
+        kernel.spawn(process, "boot", this::boot);
+    }
+
+    private void boot() {
+        StoreHost host = new StoreHost(
+                GROUP,
+                node.id(),
+                world.variant().manifestForStore(manifest, node),
+                world.variant().wantedInStore(Wanted.by(() -> puller == null ? node::wants : puller)),
+                this::endRound,
+                scheduler,
+                wallClock());
+        Store opened = null;
+        int locks = 0;
+        while (opened == null) {
+            locks = scheduler.locks().size();
+            try {
+                opened = Store.open(
+                        new SimulatedDisk(node),
+                        host,
+                        Store.MAX_PUTS,
+                        world.variant().trash());
+            } catch (StorageException e) {
+                kernel.note("boot failed", 0);
+                kernel.trace().comment(String.valueOf(e.getMessage()));
+                kernel.pause(Duration.ofSeconds(1).toNanos());
+            }
+        }
+        SplittableRandom random = new SplittableRandom(world.faults().between(0, Long.MAX_VALUE - 1));
+        VirtualLock names = scheduler.locks().get(locks);
+        names.whenFree(() -> {
+            world.readers().observe(node);
+            world.checks().inodes(node);
+        });
+        switching = names;
+        store = opened;
+        files = world.variant().files(new WatchedFiles(node, opened), node);
+        PeerHealth health = new PeerHealth(scheduler);
+        Membership members = membership(voters -> {});
+        writer = new Writer(node.id(), writerId, manifest, raft, pool(Writer.WORKERS), WriterSettings.defaults());
+        AuthenticatedFetcher real = makeFetcher(health, random);
+        WatchedFetcher watched = new WatchedFetcher(this, world.variant().fetcher(real, node));
+        fetcher = watched;
+        Puller made = makePuller(members, health, real, watched, random);
+        puller = made;
+        probe = new PullProbe(made);
+        server = new FileServer(
+                credentials(),
+                manifest,
+                new ServedFiles(node, files()),
+                members,
+                made::verifySoon,
+                (requester, toHold) -> {
+                    toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
+                    return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
+                            ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
+                            : world.variant().hold(node, toHold, () -> made.hold(requester, toHold));
+                },
+                new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
+                random.split());
+        apply.listen(application.after(world.variant().listener(made, node)), made);
+        makeClient(made, watched.watchingPeers(real), health, random);
+        kernel.spawn(process, "apply", () -> apply.run(made));
+        long unknown = world.faults().chance(30) ? world.faults().between(1, 8_000_000_000L) : 0;
+        kernel.at(unknown, () -> kernel.spawn(process, "members", this::membersBecomeKnown));
+        made.start();
+        writer.start();
+    }
+
+    private VirtualScheduler pool(int workers) {
+        VirtualScheduler pool = new VirtualScheduler(kernel, process, workers);
+        pools.add(pool);
+        return pool;
+    }
+
+    private Membership membership(Consumer<Set<NodeId>> onVoters) {
+        return new Membership() {
+            @Override
+            public Set<NodeId> members() {
+                return Life.this.members();
+            }
+
+            @Override
+            public Set<NodeId> voters() {
+                Set<NodeId> voters = Life.this.voters();
+                onVoters.accept(voters);
+                return voters;
+            }
+        };
+    }
+
+    /** Nobody is known right after the start. */
+    private Set<NodeId> members() {
+        return membersKnown ? apply.members() : Set.of();
+    }
+
+    private Set<NodeId> voters() {
+        Set<NodeId> voters = new LinkedHashSet<>(members());
+        voters.removeIf(member -> !world.variant().votes(member));
+        return voters;
+    }
+
+    private void membersBecomeKnown() {
+        membersKnown = true;
+        Puller made = puller;
+        if (made != null) {
+            made.topologyChanged();
+        }
+    }
+
+    private AuthenticatedFetcher makeFetcher(PeerHealth health, SplittableRandom random) {
+        return new AuthenticatedFetcher(
+                credentials(),
+                world.network().transportOf(node, process),
+                isSmall
+                        ? new FetchConfig(
+                                Duration.ofSeconds(2),
+                                Duration.ofSeconds(3),
+                                Duration.ofSeconds(3),
+                                Duration.ofSeconds(20),
+                                Duration.ofMinutes(1))
+                        : FetchConfig.defaults(),
+                incoming,
+                health,
+                scheduler,
+                random.split());
+    }
+
+    private void makeClient(Puller made, WriteQuorum.Peers peers, PeerHealth health, SplittableRandom random) {
+        boolean relays = world.variant().relays(node);
+        health.olderBuilds(world.variant().olderBuilds());
+        WriteQuorum quorum = new WriteQuorum(
+                node.id(),
+                membership(voters -> votersByRound
+                        .computeIfAbsent(manifest.round(), round -> new HashSet<>())
+                        .add(voters)),
+                manifest,
+                world.variant().holders(peers),
+                health,
+                pool(WriteQuorum.WORKERS),
+                isSmall ? HOLD_TIMEOUT : FetchConfig.defaults().progressTimeout(),
+                relays,
+                NodeLog.of(node.id(), GROUP, scheduler));
+        client = pool(LocalNode.WORKERS);
+        LocalNode local = new LocalNode(
+                node.id(),
+                manifest,
+                files(),
+                made,
+                writer,
+                quorum,
+                new Forwarder(node.id(), membership(voters -> {}), peers, health, pool(Forwarder.WORKERS), relays),
+                new WriteHealth(writer, scheduler),
+                world.copies(),
+                client,
+                callback -> kernel.spawn(process, "callback", callback),
+                wallClock());
+        barrier = new ReadBarrier(raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, pool(1));
+        trash = new TrashRequests(local, credentials(), raft, pool(1), new Random(random.nextLong()));
+        calls = new Calls(this, new LocalFileReplication(local, barrier::await, trash, pool(LocalNode.BATCH_WORKERS)));
+        var unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), client::executeSoon);
+        checkWrites(quorum);
+    }
+
+    /** Lets the puts time out, as the monitor of a group does. */
+    private void checkWrites(WriteQuorum quorum) {
+        var unused = quorum.check(Map.of());
+        scheduler.schedule(Duration.ofSeconds(1), () -> checkWrites(quorum));
+    }
+
+    private CompletableFuture<?> endRound(long round) {
+        return CompletableFuture.completedFuture(round)
+                .thenComposeAsync(ended -> writer.endRound(ended).response(), client::executeSoon);
+    }
+
+    private Puller makePuller(
+            Membership members,
+            PeerHealth health,
+            AuthenticatedFetcher real,
+            WatchedFetcher watched,
+            SplittableRandom random) {
+        PullerPeers peers = new PullerPeers(
+                watched,
+                watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
+                members,
+                world.variant().relays(node) ? Routes.of(node.id(), members, health, real, scheduler) : null);
+        PullerHost host = new PullerHost(
+                world.variant()
+                        .opened(writer.opened().thenRun(() -> world.readers().compares(node))),
+                application,
+                world.variant().eventThread(told -> kernel.spawn(process, "events", told)),
+                scheduler,
+                wallClock(),
+                random.split());
+        return new Puller(config, world.variant().manifestForPuller(manifest, node), files(), peers, host);
+    }
+
+    private InstantSource wallClock() {
+        return () -> Instant.ofEpochMilli(node.wallClockMillis());
+    }
+
+    private Credentials credentials() {
+        return new Credentials(secrets, "simulated", GROUP, node.id());
+    }
+
+    LocalFiles files() {
+        LocalFiles opened = files;
+        if (opened == null) {
+            throw new IllegalStateException(node + " has not opened its files yet");
+        }
+        return opened;
+    }
+
+    /** Whether the files are open. */
+    boolean isOpen() {
+        return calls != null;
+    }
+
+    Calls calls() {
+        return Objects.requireNonNull(calls, "The files are not open yet");
+    }
+
+    RaftClient raft() {
+        return raft;
+    }
+
+    SimulatedProcess process() {
+        return process;
+    }
+
+    /** The sets of voters of which a put of this process may have had a quorum, from the round {@code first} to {@code last}. */
+    List<Set<NodeId>> voters(long first, long last) {
+        return votersByRound.subMap(first, true, last, true).values().stream()
+                .flatMap(Set::stream)
+                .toList();
+    }
+
+    /** True if the journal has any file. A lost journal has none. */
+    boolean knowsPublishedFiles() {
+        Store open = store;
+        return open != null && !open.page(null, 1).isEmpty();
+    }
+
+    Application application() {
+        return application;
+    }
+
+    Manifest manifest() {
+        return manifest;
+    }
+
+    ApplyLoop apply() {
+        return apply;
+    }
+
+    @Nullable
+    Puller puller() {
+        return puller;
+    }
+
+    @Nullable
+    PullProbe probe() {
+        return probe;
+    }
+
+    PullerConfig config() {
+        return config;
+    }
+
+    VirtualScheduler scheduler() {
+        return scheduler;
+    }
+
+    boolean knowsMembers() {
+        return membersKnown;
+    }
+
+    /** Held by whoever changes published names; null while the store finishes what the last process began. */
+    @Nullable
+    VirtualLock switching() {
+        return switching;
+    }
+
+    SimulatedNode node() {
+        return node;
+    }
+
+    // Serving.
+
+    /** Answers a request on a thread of its own; a server that is not there yet answers nothing. */
+    void serve(ByteBuffer request, Exchange exchange) {
+        FileServer answering = server;
+        if (answering == null || serving >= (isSmall ? SERVING : MANY_THREADS)) {
+            exchange.breakOff();
+            return;
+        }
+        serving++;
+        kernel.spawn(process, "serve", () -> {
+            boolean failed = true;
+            try {
+                AnswerChannel channel = exchange.channelFor(kernel.current());
+                answering.serve(request, channel);
+                failed = false;
+            } catch (IOException e) {
+                kernel.note("answer failed", 0);
+            } finally {
+                serving--;
+                exchange.answered(failed);
+            }
+        });
+    }
+
+    /** Responds to a request that another member has sent through Ratis. */
+    ByteString respond(ByteString request) {
+        if (request.equals(TermReport.REQUEST)) {
+            return TermReport.encode(raft.report());
+        }
+        try {
+            return trash.handle(StatusRequestProto.parseFrom(request));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    /** This process prefetches nothing, like the only member with a filter. */
+    void declineUploads() {
+        declinesUploads = true;
+    }
+
+    /** The number of uploads that other members have offered to this process. */
+    int offeredUploads() {
+        return offered.size();
+    }
+
+    /** The fate of partial bytes. */
+    PartialHistory partialHistory() {
+        return partialHistory;
+    }
+
+    // Operating.
+
+    Meter meter() {
+        return meter;
+    }
+
+    boolean hasCalls() {
+        return calls != null && !calls.running().isEmpty();
+    }
+
+    /** Whether no pull may begin. */
+    boolean isPaused() {
+        return paused;
+    }
+
+    void pause() {
+        Puller made = puller;
+        if (made != null) {
+            world.variant().pause(made);
+            paused = true;
+        }
+    }
+
+    void resume() {
+        Puller made = puller;
+        if (made != null) {
+            paused = false;
+            made.resume();
+        }
+    }
+
+    /** Drains, and checks that nothing is fetched. A paused node may begin to publish a kept file at any time. Blocks. */
+    void drain(Duration timeout) {
+        Puller made = puller;
+        PullProbe probed = probe;
+        if (made == null || probed == null || closing || !world.faults().areOn()) {
+            return; // a machine that stood still may come to this long after pulling was resumed for good
+        }
+        try {
+            paused = true;
+            boolean drained = made.drain(timeout);
+            // A process that was killed has no workers, and its pulls keep the states that they had.
+            boolean isAlive = !closing && !process.hasEnded();
+            if (drained && paused && isAlive && probed.states().contains(PullProbe.State.FETCHING)) {
+                world.checks().violated(node, "it was drained, and yet there are pulls in " + probed.states());
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Drains the whole node as an operator does, and then resumes. Returns true if everything has finished. */
+    boolean drainAll(Duration timeout) throws InterruptedException {
+        try {
+            return calls.files().drain(server, timeout);
+        } finally {
+            server.resume();
+            puller.resume();
+        }
+    }
+
+    /** The Raft log has failed, as after an I/O error: only a restart helps. */
+    void failLog() {
+        Puller made = puller;
+        FileServer answering = server;
+        if (made != null && answering != null) {
+            apply.failLog();
+            world.variant().logFailed(made, answering);
+        }
+    }
+
+    /** Limits what comes and goes; empty is no limit. */
+    void limit(OptionalLong bytesPerSecond) {
+        world.variant().limit(incoming, bytesPerSecond);
+        outgoing.limitEachPeer(bytesPerSecond);
+        meter.limit(bytesPerSecond.orElse(0));
+    }
+
+    // Ending.
+
+    boolean isClosing() {
+        return closing;
+    }
+
+    /** Ends as an application does that closes everything; then checks that nothing was left open. */
+    void close() {
+        closing = true;
+        if (calls != null) {
+            calls.files().close();
+            while (hasCalls()) {
+                kernel.pause(10_000_000);
+            }
+            barrier.close();
+        }
+        for (int i = pools.size() - 1; i >= 0; i--) {
+            pools.get(i).close();
+        }
+        Puller open = puller;
+        if (open != null) {
+            long begun = kernel.now();
+            open.close();
+            long took = kernel.now() - Math.max(begun, node.losesTimeUntil());
+            if (took > LONGEST_CLOSE_NANOS) {
+                world.checks()
+                        .violated(node, "closing the puller took " + took / 1_000_000 + " ms more than it had to");
+            }
+        }
+        apply.stop();
+        FileServer answering = server;
+        if (answering != null) {
+            answering.close();
+        }
+        while (serving > 0) {
+            kernel.pause(1_000_000); // as closing a Ratis server does
+        }
+        Fetcher asking = fetcher;
+        if (asking != null) {
+            asking.close();
+        }
+        LocalFiles opened = files;
+        if (opened != null) {
+            opened.close();
+        }
+        scheduler.close();
+    }
+
+    NodeId id() {
+        return node.id();
+    }
+}

@@ -1,0 +1,452 @@
+package io.filereplication.simulation;
+
+import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
+import io.filereplication.EmptiedTrash;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileVersion;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.SpaceReservations;
+import io.filereplication.manifest.Outcome;
+import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
+import io.filereplication.store.TrashLimits;
+import java.nio.channels.ReadableByteChannel;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Checks the promises of the API to its callers: acknowledgements, rejections, the trash, and that nothing leaks. */
+final class Promises {
+    /** A change that loses so many rounds in a row may never win one. */
+    private static final int MAX_EXPIRIES = 5;
+
+    private final World world;
+    private final Kernel kernel;
+    private final ReplicatedLog log;
+    /** The contents that a caller was told are registered. */
+    private final Set<FileVersion> acknowledged = new HashSet<>();
+    /** The step at which each version was committed. */
+    private final Map<FileVersion, Long> committed = new HashMap<>();
+    /** The last version of each content that has lost its path, by its name in {@code kept/}. */
+    private final Map<String, Loss> losses = new TreeMap<>();
+    /** The last step at which any node published a content, by that name. */
+    private final Map<String, Long> published = new HashMap<>();
+    /** The running and finished requests to empty the trash. */
+    private final List<Emptying> emptyings = new ArrayList<>();
+
+    private final List<Request> running = new ArrayList<>();
+    /** The number of operations on a path in one log entry, by the index and the path. */
+    private final Map<String, Integer> writes = new HashMap<>();
+
+    private final Map<String, Integer> expiries = new HashMap<>();
+    private final Set<Attributes> rejected = new HashSet<>();
+    /** The last step at which a put of a content was rejected, and at which one has ended in any way, by the name in {@code kept/}. */
+    private final Map<String, Long> rejectedAt = new HashMap<>();
+
+    private final Map<String, Long> endedAt = new HashMap<>();
+    /** The step at which a put or a fetch has brought a file into {@code kept/}, by the node and the name. */
+    private final Map<String, Long> keptAt = new HashMap<>();
+    /** The nodes on which an interrupt has hit the digests of a content, and these contents. */
+    private final Set<String> interruptedDigests = new HashSet<>();
+
+    private final Map<Life, Long> earlyFiles = new HashMap<>();
+    /** Up to this step, a trash or a disk was too small, or a journal was lost. */
+    private long excusedUntil = -1;
+
+    private int recorded;
+
+    private record Loss(FileEntry entry, long step, long nanos, boolean isReplaced, boolean isMoved) {}
+
+    /** One call of {@code emptyTrash}. */
+    static final class Emptying {
+        private final String path;
+        private final int position;
+        private final long step;
+        private long endNanos = Long.MAX_VALUE;
+        private List<NodeId> complete = List.of();
+
+        private Emptying(String path, int position, long step) {
+            this.step = step;
+            this.path = path;
+            this.position = position;
+        }
+
+        private boolean covers(FilePath file) {
+            return path.isEmpty() || file.value().equals(path) || file.startsWith(path + "/");
+        }
+    }
+
+    /** The files that one call puts. */
+    static final class Request {
+        private final Life life;
+        private final Book book;
+        private final long step;
+        private final long round;
+        private final long snapshots;
+        private final List<Asked> files = new ArrayList<>();
+        private int copies;
+
+        private Request(Life life, World world) {
+            this.life = life;
+            this.book = world.book();
+            this.step = world.kernel().steps();
+            this.round = life.manifest().round();
+            this.snapshots = life.manifest().statistics().replacements();
+            this.copies = world.copies();
+        }
+
+        /** The caller supplies these bytes, so each holder must hash them. */
+        ReadableByteChannel put(FilePath path, byte[] content, Attributes attributes) {
+            files.add(new Asked(path, book.digestOfKnown(content), attributes, true));
+            return Source.file(content);
+        }
+
+        /** The bytes come from a file of this node. {@code content} is null if the caller does not know it. */
+        void reuse(FilePath path, byte @Nullable [] content, Attributes attributes) {
+            files.add(new Asked(path, content == null ? null : book.digestOfKnown(content), attributes, false));
+        }
+
+        void copies(int least) {
+            copies = least;
+        }
+
+        boolean suppliesAllBytes() {
+            return !files.isEmpty() && files.stream().allMatch(Asked::isSupplied);
+        }
+    }
+
+    private record Asked(FilePath path, @Nullable Sha256 sha256, Attributes attributes, boolean isSupplied) {
+        String keptName() {
+            return MemoryDisk.nameOf(path, Objects.requireNonNull(sha256));
+        }
+    }
+
+    Promises(World world) {
+        this.world = world;
+        this.kernel = world.kernel();
+        this.log = world.log();
+    }
+
+    // The log.
+
+    /** Records the changes of the last log entry. */
+    void committed() {
+        while (recorded < log.lastPosition()) {
+            SortedMap<FilePath, FileEntry> before = log.changeAt(recorded++).entries();
+            ReplicatedLog.Change change = log.changeAt(recorded);
+            change.registered().forEach(entry -> committed.put(entry.version(), kernel.steps()));
+            for (FilePath path : change.paths()) {
+                FileEntry old = before.get(path);
+                if (old != null) {
+                    boolean isMoved = change.registered().stream()
+                            .anyMatch(put ->
+                                    put.hasContentOf(old) && put.createdAt().equals(old.createdAt()));
+                    boolean isReplaced = change.entries().containsKey(path);
+                    losses.put(nameOf(old), new Loss(old, kernel.steps(), kernel.now(), isReplaced, isMoved));
+                }
+            }
+        }
+    }
+
+    /** The log is lost, and with it all that was promised. */
+    void forget() {
+        recorded = 0;
+        acknowledged.clear();
+        committed.clear();
+        writes.clear();
+        losses.clear();
+        emptyings.clear();
+    }
+
+    /** The log has decided {@code change}. */
+    void decided(Life proposer, ChangeProto change, Outcome outcome) {
+        if (outcome == Outcome.DONE) {
+            Stream.concat(
+                            change.getPutsList().stream().map(put -> put.getPath()),
+                            change.getDeletesList().stream().map(delete -> delete.getPath()))
+                    .forEach(path -> writes.merge(log.lastIndex() + " " + path.toStringUtf8(), 1, Integer::sum));
+        } else if (outcome == Outcome.EXPIRED) {
+            String key = proposer.id() + " " + change.toBuilder().clearRound();
+            if (expiries.merge(key, 1, Integer::sum) == MAX_EXPIRIES) {
+                violated(proposer, "a change has expired " + MAX_EXPIRIES + " times");
+            }
+        }
+    }
+
+    private static String nameOf(FileEntry entry) {
+        return MemoryDisk.nameOf(entry.path(), entry.sha256());
+    }
+
+    private void violated(Life life, String what) {
+        world.checks().violated(life.node(), what);
+    }
+
+    // Calls.
+
+    Request request(Life life) {
+        Request request = new Request(life, world);
+        running.add(request);
+        return request;
+    }
+
+    void ended(Request request) {
+        running.remove(request);
+        request.files.stream()
+                .filter(file -> file.sha256() != null)
+                .forEach(file -> endedAt.put(file.keptName(), kernel.steps()));
+    }
+
+    /** The call has returned {@code entries}. */
+    void acknowledged(Request request, List<FileEntry> entries) {
+        if (request.life.process().hasEnded()) {
+            return;
+        }
+        if (entries.size() != request.files.size()) {
+            violated(request.life, "a caller put " + request.files.size() + " files, and got " + entries);
+            return;
+        }
+        for (int i = 0; i < entries.size(); i++) {
+            FileEntry entry = entries.get(i);
+            requireOwn(request, request.files.get(i), entry);
+            acknowledged.add(entry.version());
+            FileEntry current = log.head().entries().get(entry.path());
+            if (current != null && current.version().equals(entry.version())) {
+                requireQuorum(request, request.files.get(i), entry);
+            }
+        }
+    }
+
+    private void requireOwn(Request request, Asked asked, FileEntry entry) {
+        if (!entry.path().equals(asked.path())
+                || (asked.sha256() != null && !asked.sha256().equals(entry.sha256()))) {
+            violated(request.life, "a caller that put " + asked.path() + " got another file: " + entry);
+        } else if (!entry.attributes().equals(asked.attributes()) || !entry.equals(log.written(entry.lsn()))) {
+            boolean isOvertaken = writes.getOrDefault(entry.lsn().index() + " " + entry.path(), 0) > 1
+                    || request.life.manifest().statistics().replacements() > request.snapshots;
+            String why = isOvertaken ? ", because the path was written again before its node read it: " : ": ";
+            violated(request.life, "a caller did not get its own entry" + why + entry);
+        }
+    }
+
+    /** Damage excuses a holder only if it came after the call, unless the holder may trust a registered file. */
+    private void requireQuorum(Request request, Asked asked, FileEntry entry) {
+        long since = asked.isSupplied() ? request.step : 0;
+        List<NodeId> holders = world.nodes().stream()
+                .filter(node -> node.hasIntact(entry.path(), entry.sha256()) || node.damagedAt() >= since)
+                .map(SimulatedNode::id)
+                .toList();
+        if (request.life.voters(request.round, Long.MAX_VALUE).stream()
+                .noneMatch(voters -> Checks.isQuorum(holders, voters, request.copies))) {
+            violated(request.life, entry + " is acknowledged, and too few members have it intact: " + holders);
+        }
+    }
+
+    /** The call was told that it had no effect. Only attributes that no other call has can show an effect. */
+    void rejected(Request request) {
+        request.files.stream()
+                .filter(file -> file.isSupplied() && file.attributes().asMap().containsKey(Callers.CALL))
+                .forEach(file -> rejected.add(file.attributes()));
+        request.files.stream()
+                .filter(Asked::isSupplied)
+                .forEach(file -> rejectedAt.put(file.keptName(), kernel.steps()));
+    }
+
+    Emptying emptying(String path) {
+        Emptying emptying = new Emptying(path, log.lastPosition(), kernel.steps());
+        emptyings.add(emptying);
+        return emptying;
+    }
+
+    /** Unless all members have finished, some may still delete files at any later time. */
+    void emptied(Emptying emptying, List<EmptiedTrash> results) {
+        emptying.complete = results.stream()
+                .filter(EmptiedTrash::isComplete)
+                .map(EmptiedTrash::member)
+                .toList();
+        emptying.endNanos = emptying.complete.size() == world.nodes().size() ? kernel.now() : Long.MAX_VALUE;
+    }
+
+    // The trash.
+
+    void published(FilePath path, byte[] bytes) {
+        Sha256 sha256 = world.book().digestOfKnown(bytes);
+        if (sha256 != null) {
+            published.put(MemoryDisk.nameOf(path, sha256), kernel.steps());
+        }
+    }
+
+    /** A put or a fetch has brought the file into {@code kept/}. */
+    void kept(SimulatedNode node, String name) {
+        keptAt.put(node.id() + name, kernel.steps());
+    }
+
+    /** An interrupt has aborted a read or a write of the digests with this name. */
+    void digestsInterrupted(SimulatedNode node, String name) {
+        interruptedDigests.add(node.id() + name);
+    }
+
+    /** Returns the cause for a violation if an interrupt may have removed the digests of a content on this node. */
+    String causeOfLostDigests(SimulatedNode node) {
+        boolean isInterrupt = interruptedDigests.stream()
+                .anyMatch(name -> name.startsWith(node.id().value()));
+        return isInterrupt ? " after an interrupted put of equal bytes" : "";
+    }
+
+    void journalLost() {
+        excusedUntil = kernel.steps();
+    }
+
+    /** Notices files that have left the trash before their time, which the node counts. Returns true if there are new ones. */
+    boolean noticeEvictions(Life life) {
+        long now = life.isOpen() ? life.files().trash().earlyFiles() : 0;
+        Long before = earlyFiles.put(life, now);
+        boolean hasGrown = now > (before == null ? 0 : before);
+        if (hasGrown) {
+            excusedUntil = kernel.steps();
+        }
+        return hasGrown;
+    }
+
+    /** A directory of the trash is synced, which follows each deletion. Only a lack of space evicts files from a trash of the default size. */
+    void trashChanged(Life life) {
+        if (noticeEvictions(life) && world.variant().trash().equals(TrashLimits.DEFAULT)) {
+            for (String name : life.node().disk().ownNames("kept")) {
+                long kept = keptAt.getOrDefault(life.id() + name, Long.MAX_VALUE);
+                if (rejectedAt.getOrDefault(name, -1L) > kept && !wasRegisteredSince(name, kept) && !isBeingPut(name)) {
+                    violated(life, "the trash gave way while the bytes of a failed put stayed: " + name);
+                }
+            }
+        }
+    }
+
+    private boolean isBeingPut(String name) {
+        return running.stream()
+                .flatMap(request -> request.files.stream())
+                .anyMatch(file -> file.sha256() == null || file.keptName().equals(name));
+    }
+
+    private boolean wasRegisteredSince(String name, long step) {
+        return (losses.containsKey(name) && losses.get(name).step() >= step)
+                || log.head().entries().values().stream()
+                        .anyMatch(entry -> nameOf(entry).equals(name));
+    }
+
+    // At rest.
+
+    /** All nodes are up, have applied the log and have published its files. */
+    void atRest() {
+        List<Life> lives = world.nodes().stream()
+                .map(SimulatedNode::life)
+                .map(Objects::requireNonNull)
+                .toList();
+        Set<String> restorable = new HashSet<>();
+        for (Life life : lives) {
+            for (DeletedFile version : life.calls().files().versions("")) {
+                requireNotEmptied(life, version.entry());
+                if (life.node().keepsWhole(version.entry())) {
+                    restorable.add(nameOf(version.entry()));
+                }
+            }
+            var unused = noticeEvictions(life);
+        }
+        losses.forEach((name, loss) -> {
+            if (!restorable.contains(name) && mustBeRestorable(loss)) {
+                boolean wasPublished = published.getOrDefault(name, -1L)
+                        >= committed.get(loss.entry().version());
+                String how = loss.isReplaced() ? " was replaced" : " was deleted";
+                violated(
+                        lives.get(0),
+                        loss.entry() + how + (wasPublished ? "" : " before any node had published it")
+                                + ", and is in no trash"
+                                + (hasTwin(loss.entry())
+                                        ? ", because an equal file of the same age has another path"
+                                        : ""));
+            }
+        });
+        for (int position = 1; position <= log.lastPosition() && !rejected.isEmpty(); position++) {
+            for (FileEntry entry : log.changeAt(position).entries().values()) {
+                if (rejected.contains(entry.attributes())) {
+                    violated(
+                            lives.get(0), entry + " was registered although its caller was told that it had no effect");
+                }
+            }
+        }
+    }
+
+    /** The store recognizes a move by the content and the creation time. */
+    private boolean hasTwin(FileEntry entry) {
+        return IntStream.rangeClosed(1, log.lastPosition())
+                .mapToObj(log::changeAt)
+                .flatMap(change -> change.registered().stream())
+                .anyMatch(other -> !other.path().equals(entry.path())
+                        && other.hasContentOf(entry)
+                        && other.createdAt().equals(entry.createdAt()));
+    }
+
+    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved, or a disk was damaged. */
+    private boolean mustBeRestorable(Loss loss) {
+        FileEntry entry = loss.entry();
+        FileEntry current = log.head().entries().get(entry.path());
+        return acknowledged.contains(entry.version())
+                && (current == null || !current.hasContentOf(entry))
+                && !loss.isMoved()
+                && committed.get(entry.version()) > excusedUntil
+                && world.nodes().stream().noneMatch(node -> node.wasDamaged(entry.path()))
+                && emptyings.stream().noneMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
+    }
+
+    private void requireNotEmptied(Life life, FileEntry version) {
+        for (Emptying emptying : emptyings) {
+            boolean wasRegisteredSince = IntStream.rangeClosed(emptying.position, log.lastPosition())
+                    .mapToObj(position -> log.changeAt(position).entries().get(version.path()))
+                    .anyMatch(entry -> entry != null && entry.hasContentOf(version));
+            if (emptying.complete.contains(life.id()) && emptying.covers(version.path()) && !wasRegisteredSince) {
+                boolean wasPut = endedAt.getOrDefault(nameOf(version), -1L) > emptying.step;
+                violated(
+                        life,
+                        version + " is in the trash again after it was emptied"
+                                + (wasPut ? ", because a failed put has brought its bytes" : ""));
+            }
+        }
+    }
+
+    /** The node has no digests without a file, and no reserved space. Reads the disk. */
+    void requireNoLeak(Life life) {
+        MemoryDisk disk = life.node().disk();
+        try {
+            Disk.Space space = disk.space();
+            long reserve = Math.min(1L << 30, space.totalBytes() / SpaceReservations.RESERVE_PART);
+            if (!life.files().hasSpace(space.freeBytes() - reserve) && space.equals(disk.space())) {
+                violated(life, "disk space is still reserved, although nothing is written");
+            }
+        } catch (StorageException e) {
+            throw new IllegalStateException("No disk fails any more", e);
+        }
+        List<String> names = Stream.of(
+                        disk.ownNames("kept").stream(),
+                        disk.ownNames("trash").stream(),
+                        log.head().entries().values().stream().map(Promises::nameOf))
+                .flatMap(Function.identity())
+                .toList();
+        for (String digests : disk.ownNames("digests")) {
+            if (names.stream().noneMatch(name -> name.contains(digests))) {
+                violated(life, "the digests of a content stay after its last file is gone: " + digests);
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+package io.filereplication.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** Several nodes under every fault that we know of, from one seed each; what must be true is asked at every step. */
+final class SimulationTest {
+    /** Each build runs the same seeds. CONTRIBUTING.md has the command for many others, which should run every night. */
+    private static final long SEEDS = 60;
+
+    private static final long SEEDS_WITH_CALLERS = 25;
+    /** Few, because large files are slow to simulate. */
+    private static final long SEEDS_WITH_MOVES = 6;
+
+    private static final long FIRST_WITH_MOVES = 50;
+    private static final long LEAST_FAULTS = 100 * SEEDS;
+    private static final int KERNELS = 2;
+
+    @BeforeAll
+    static void hearErrors() {
+        LoggedErrors.listen();
+    }
+
+    @Test
+    @Tag("slow")
+    void everyClusterComesToRestWithExactlyTheRegisteredFiles() {
+        SeedRange.Result result = new SeedRange(1, SEEDS, () -> Variant.NONE).run(KERNELS);
+        System.out.println(result.table());
+        System.out.println(result.summary());
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+        assertThat(result.table().total()).isGreaterThanOrEqualTo(LEAST_FAULTS);
+    }
+
+    @Test
+    @Tag("slow")
+    void movesAndCopiesLoseNoFileAndShareNoInode() {
+        SeedRange.Result result = new SeedRange(FIRST_WITH_MOVES, SEEDS_WITH_MOVES, () -> Variant.MOVES).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void concurrentCallersGetWhatTheApiPromises() {
+        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_CALLERS, () -> Variant.CALLERS).run(KERNELS);
+        System.out.println(result.summary());
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void theSameSeedGivesTheSameTrace() {
+        LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.NONE));
+        LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.CALLERS));
+    }
+
+    @Test
+    void aSeedOfEachKindPassesAndRepeats() {
+        runTwice(1, Variant.NONE);
+        runTwice(4, Variant.CALLERS);
+    }
+
+    private static void runTwice(long seed, Variant variant) {
+        try (CarrierPool pool = new CarrierPool("again")) {
+            Simulation.Outcome once = Simulation.run(seed, variant, pool, Trace.silent());
+            Simulation.Outcome again = Simulation.run(seed, variant, pool, Trace.silent());
+
+            assertThat(once.violations()).as("seed %d", seed).isEmpty();
+            assertThat(again.trace()).as("seed %d", seed).isEqualTo(once.trace());
+            assertThat(again.steps()).as("seed %d", seed).isEqualTo(once.steps());
+        }
+    }
+}

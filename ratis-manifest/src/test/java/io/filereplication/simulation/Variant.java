@@ -1,0 +1,194 @@
+package io.filereplication.simulation;
+
+import io.filereplication.FileToHold;
+import io.filereplication.HoldAnswer;
+import io.filereplication.ManifestListener;
+import io.filereplication.ManifestView;
+import io.filereplication.NodeId;
+import io.filereplication.PeerResolver;
+import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.WriteQuorum;
+import io.filereplication.pull.Puller;
+import io.filereplication.pull.PullerConfig;
+import io.filereplication.serve.FileServer;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.StoreHost.Wanted;
+import io.filereplication.store.TrashLimits;
+import io.filereplication.time.BandwidthLimits;
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Supplier;
+
+/** Where a test may put something else in the place of a part: a part with a bug that the checkers have to find. */
+interface Variant {
+    /** Everything as it is. */
+    Variant NONE = new Variant() {};
+
+    /** The real code, with many large files that are moved, copied and concatenated. */
+    Variant MOVES = new Variant() {
+        @Override
+        public int action(int drawn) {
+            return drawn >= Disturbance.CHANGE + 5 && drawn < Disturbance.PUT + 12 ? Disturbance.MOVE : drawn;
+        }
+
+        @Override
+        public int largeFilesPercent() {
+            return 60;
+        }
+    };
+
+    /** The real code under {@link Callers}, with other settings in each seed. */
+    Variant CALLERS = new Variant() {
+        @Override
+        public Variant forSeed(SplittableRandom random) {
+            return Callers.Settings.draw(random);
+        }
+    };
+
+    default Variant forSeed(SplittableRandom random) {
+        return this;
+    }
+
+    /** True if {@link Callers} decide what happens, and not the {@link Disturbance}. */
+    default boolean hasCallers() {
+        return false;
+    }
+
+    default int nodes(int drawn) {
+        return drawn;
+    }
+
+    default PullerConfig.Builder config(PullerConfig.Builder config) {
+        return config;
+    }
+
+    /** True if queues, permits and timeouts are so small that each limit is met. Otherwise they are the defaults. */
+    default boolean hasSmallLimits() {
+        return true;
+    }
+
+    /** False if this node takes no part in chains. */
+    default boolean relays(SimulatedNode node) {
+        return true;
+    }
+
+    /** True if puts come from slow clients, some of which vanish. */
+    default boolean streamsPuts() {
+        return false;
+    }
+
+    /** The members that are known to run a build up to 0.3.0. */
+    default Set<NodeId> olderBuilds() {
+        return Set.of();
+    }
+
+    /** Of 100 files, how many have several chunks: a bug in resuming shows only there. */
+    default int largeFilesPercent() {
+        return 3;
+    }
+
+    /** The next action, instead of the one that was drawn: a bug is found sooner if its occasion comes often. */
+    default int action(int drawn) {
+        return drawn;
+    }
+
+    /** False if faults of this kind never happen by chance, because they would excuse the bug. */
+    default boolean allows(FaultKind kind) {
+        return true;
+    }
+
+    /** Whether an fsync of this name does anything. */
+    default boolean syncs(String name) {
+        return true;
+    }
+
+    /** Whether the operator rotates secrets without waiting for the other nodes. */
+    default boolean rotatesCarelessly() {
+        return false;
+    }
+
+    default void pause(Puller puller) {
+        puller.pause();
+    }
+
+    /** Runs the application's callbacks; {@code own} is a thread that does nothing else. */
+    default Executor eventThread(Executor own) {
+        return own;
+    }
+
+    /** The Raft log of a node has failed. Its process is told. */
+    default void logFailed(Puller puller, FileServer server) {
+        puller.followsLog(false);
+    }
+
+    default void limit(BandwidthLimits<NodeId> incoming, OptionalLong bytesPerSecond) {
+        incoming.limitNode(bytesPerSecond);
+    }
+
+    /** Whether a file that is in the way is moved away before the one that replaces it is there. */
+    default boolean makesRoomFirst() {
+        return false;
+    }
+
+    /** When the puller begins; {@code opened} completes when the opening of the process's writer session is applied. */
+    default CompletableFuture<Void> opened(CompletableFuture<Void> opened) {
+        return opened;
+    }
+
+    default LocalFiles files(LocalFiles files, SimulatedNode node) {
+        return files;
+    }
+
+    default ManifestView manifestForStore(ManifestView manifest, SimulatedNode node) {
+        return manifest;
+    }
+
+    /** Which files the store takes for wanted. */
+    default Wanted wantedInStore(Wanted wants) {
+        return wants;
+    }
+
+    /** Sends the hold requests of a put. */
+    default WriteQuorum.Peers holders(WriteQuorum.Peers peers) {
+        return peers;
+    }
+
+    default TrashLimits trash() {
+        return TrashLimits.DEFAULT;
+    }
+
+    /** False if neither a timer nor the disturbance starts a scan, which would hide a lost event. */
+    default boolean scans() {
+        return true;
+    }
+
+    /** False for a listener. */
+    default boolean votes(NodeId member) {
+        return true;
+    }
+
+    default ManifestView manifestForPuller(ManifestView manifest, SimulatedNode node) {
+        return manifest;
+    }
+
+    default ManifestListener listener(ManifestListener puller, SimulatedNode node) {
+        return puller;
+    }
+
+    default Fetcher fetcher(Fetcher fetcher, SimulatedNode node) {
+        return fetcher;
+    }
+
+    default PeerResolver resolver(PeerResolver resolver, SimulatedNode node) {
+        return resolver;
+    }
+
+    /** Surrounds the response of {@code node} to a hold request or an offer. */
+    default List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+        return response.get();
+    }
+}
