@@ -26,6 +26,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -73,6 +74,7 @@ class LogsIT {
     }
 
     @Test
+    @Tag("slow")
     void aPeerThatGoesAndComesBackIsAFewLinesHoweverManyFilesWait() throws Exception {
         cluster.stop(1);
         written.reset();

@@ -23,6 +23,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -239,6 +240,7 @@ class S3SdkIT {
     }
 
     @Test
+    @Tag("slow")
     void theAsynchronousClientWritesAndReads() throws Exception {
         byte[] content = random(PART_BYTES + 1);
         async.get(0).createBucket(request -> request.bucket("async")).get();

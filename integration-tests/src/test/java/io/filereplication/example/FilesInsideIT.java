@@ -25,6 +25,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -99,6 +100,7 @@ class FilesInsideIT {
 
     /** The member that was away gets the count and the files from the leader's snapshot, and continues with the log. */
     @Test
+    @Tag("slow")
     void aSnapshotOfTheLeaderBringsTheFilesAndTheApplicationsState() throws Exception {
         group = RaftGroup.valueOf(group.getGroupId(), one, two, three);
         // Small segments, because Ratis can purge only closed ones.

@@ -176,6 +176,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
 
     /** Listeners also get one call for the whole manifest if a running node installs the snapshot. */
     @Test
+    @Tag("slow")
     void aRunningFollowerThatFellBehindGetsASnapshot() throws Exception {
         Member behind = cluster.followers().get(0);
         Member ahead = next(behind);

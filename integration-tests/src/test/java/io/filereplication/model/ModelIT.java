@@ -17,12 +17,14 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the steps of seeds against the model, and shrinks a sequence that fails. CONTRIBUTING.md has the command for the long form. */
+@Tag("slow")
 class ModelIT {
     private static final String MINUTES = "model.minutes";
     private static final int STEPS_OF_EACH_BUILD = 80;

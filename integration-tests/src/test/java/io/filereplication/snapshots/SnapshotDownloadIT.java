@@ -24,6 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Slow downloads of snapshots, during which the log is purged, the leader changes, or the sources restart. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class SnapshotDownloadIT {
     @TempDir
     Path directory;
@@ -50,7 +51,6 @@ class SnapshotDownloadIT {
     /** Without a lease on the log, each snapshot is too old when it is complete. */
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
-    @Tag("slow")
     void aLongDownloadEndsAlthoughTheLogIsPurgedMeanwhile(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store)
                 .startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
@@ -79,7 +79,6 @@ class SnapshotDownloadIT {
     /** Ratis 3.3.0 itself then waits for ever for the end of the installation. */
     @ParameterizedTest
     @EnumSource
-    @Tag("slow")
     void theLeaderChangesDuringADownload(LogOfNewLeader kind) throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {
@@ -114,7 +113,6 @@ class SnapshotDownloadIT {
 
     /** The new configuration needs the member that downloads, and the leader is not one of its peers. */
     @Test
-    @Tag("slow")
     void theLeaderIsRemovedDuringADownload() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -161,7 +159,6 @@ class SnapshotDownloadIT {
 
     /** In Ratis 3.3.0, a state machine whose download throws is never asked again. */
     @Test
-    @Tag("slow")
     void aDownloadThatTheDiskRefusesSaysSoAndGoesOnLater() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -182,7 +179,6 @@ class SnapshotDownloadIT {
     }
 
     @Test
-    @Tag("slow")
     void aGroupThatIsRemovedDuringADownloadLeavesNothingAndCanBeAddedAgain() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
@@ -211,7 +207,6 @@ class SnapshotDownloadIT {
 
     /** The members that have the snapshot go away in the middle of the download, one after the other. */
     @Test
-    @Tag("slow")
     void continuesWhenTheSourcesRestart() throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.changingBytes = SLOW_BYTES)) {

@@ -39,6 +39,7 @@ import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -134,6 +135,7 @@ class OwnServerTest {
     }
 
     @Test
+    @Tag("slow")
     void aGroupThatWasRemovedAndLeftOnTheDiskKeepsNoOtherFromStarting() throws Exception {
         RaftGroup removed = RaftGroup.valueOf(RaftGroupId.randomId(), self);
         RaftServer before = start(group, group, removed);
@@ -157,6 +159,7 @@ class OwnServerTest {
 
     /** Other members may poll at this moment. A report of an empty log could cause a split brain. */
     @Test
+    @Tag("slow")
     void aMemberKnowsItsLogBeforeThePluginIsStarted() throws Exception {
         start(group, group);
         put(group, "file");

@@ -208,6 +208,7 @@ class RolledBackNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void aRaftDirectoryThatCannotBeLoadedFailsTheStartWithAnIoException() throws Exception {
         stop(3);
         Files.writeString(directory.resolve(raft + "/current/log_inprogress_0"), "this is no segment of a log");
@@ -306,6 +307,7 @@ class RolledBackNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void aRemovedMemberSaysSoAndJoinsAgainOnlyIfItMay() throws Exception {
         stop(3);
         nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);
@@ -323,6 +325,7 @@ class RolledBackNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void aJoiningNodeWhoseGroupRatisHasClosedRequestsARestart() throws Exception {
         stop(3);
         nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);

@@ -58,6 +58,7 @@ import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -92,6 +93,7 @@ class ServingThreadsTest {
 
     @Test
     @Timeout(value = 1, unit = TimeUnit.MINUTES)
+    @Tag("slow")
     void onlyTheMapOfGroupsIsReadOnRatissEventLoop() throws Exception {
         byte[] content = SampleFiles.content(1, 9 << 20);
         FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);

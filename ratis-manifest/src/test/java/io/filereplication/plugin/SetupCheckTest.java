@@ -48,6 +48,7 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -250,6 +251,7 @@ class SetupCheckTest {
     }
 
     @Test
+    @Tag("slow")
     void aRejectedStartIsRejectedAgainUntilTheSetupIsRight() throws Exception {
         Consumer<RaftServer.Builder> withoutParameters = server -> server.setParameters(new Parameters());
         RaftProperties withoutStream = new RaftProperties(properties);

@@ -116,6 +116,7 @@ class SplitBrainNodeTest {
 
     /** The operator grows a group of one by editing the lists. The one node happens to be down. */
     @Test
+    @Tag("slow")
     void newNodesWaitForTheListedMemberAndRejectIfItHasTheGroupWithoutThem() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");
@@ -153,6 +154,7 @@ class SplitBrainNodeTest {
 
     /** Ratis starts a node only with a list that has this node. So a program may list it before it adds it. */
     @Test
+    @Tag("slow")
     void aRejectedNodeTakesPartAsSoonAsTheGroupAddsIt() throws Exception {
         FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
         put(first, "old");
@@ -174,6 +176,7 @@ class SplitBrainNodeTest {
 
     /** A leader sends its log before it makes a node a member. The node stops in between, and starts with its whole list again. */
     @Test
+    @Tag("slow")
     void aNodeThatIsRestartedWhileItJoinsRepeatsItsRequest() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");

@@ -42,6 +42,7 @@ import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -156,6 +157,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aPreviewNamesMissingFilesAndChangesNothing() throws IOException {
         Files.delete(home.resolve("n1/files/stays"));
         Files.move(home.resolve("n1/files/new/file"), kept(Names.of(acknowledged.get(0))));
@@ -172,6 +174,7 @@ class RecoveryTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"sm", "segments", "raft-meta", "everything", "older copy", "snapshot", "torn", "journal"})
+    @Tag("slow")
     void aDamagedDirectoryLosesNoPublishedFile(String damage) throws IOException {
         Path log = logOf(home);
         switch (damage) {
@@ -208,6 +211,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void entriesAfterTheCommitIndexTakeEffect() throws IOException {
         FileUtils.deleteFully(logOf(home).resolve("sm"));
         FileUtils.deleteFully(home.resolve("n1/files").resolve(Names.OWN));
@@ -231,6 +235,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aKeptFileWithoutALogEntryIsSaved() throws IOException {
         String name = Names.of(FilePath.of("held"), acknowledged.get(0).sha256());
         Files.writeString(kept(name), "new");
@@ -242,6 +247,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aNewerFormatAndWrongDirectoriesAreRejected() throws IOException {
         byte[] snapshot = Files.readAllBytes(
                 RaftDirectory.list(logOf(home).resolve("sm"), "snapshot.*[0-9]").get(0));
@@ -266,6 +272,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aCrashAtAnyStepLeavesTheOldOrTheNewState() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         List<Integer> members = new ArrayList<>();
@@ -292,6 +299,7 @@ class RecoveryTest {
 
     /** The staged log has the files of its time. Completing the recovery would delete all later ones. */
     @Test
+    @Tag("slow")
     void anAbandonedRecoveryIsNotCompletedAfterTheLossOfRaftMeta() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         Path staged = logOf(home).resolve("current/recovery");
@@ -309,6 +317,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aRepeatedRecoveryCompletesTheInterruptedOneAndNamesTheOldLog() throws IOException {
         long lastIndex = n1().previewRecovery().lastIndex();
         for (int steps = 1; crashesAfter(steps) && !isRecovered(); steps++) {
@@ -327,6 +336,7 @@ class RecoveryTest {
     }
 
     @Test
+    @Tag("slow")
     void aFailedWriteNamesTheDirectoryAndLeavesNothingBehind() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         Path staged = logOf(home).resolve("current/recovery");

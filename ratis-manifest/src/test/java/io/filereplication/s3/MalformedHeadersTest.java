@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -91,6 +92,7 @@ class MalformedHeadersTest extends WithEndpoint {
     }
 
     @Test
+    @Tag("slow")
     void noHeaderCausesAnInternalError() throws Exception {
         put("/sales/a", "1");
         String upload = "uploadId=" + send("POST", "/sales/b?uploads").first("UploadId");

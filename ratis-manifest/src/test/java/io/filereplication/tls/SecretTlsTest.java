@@ -117,6 +117,7 @@ class SecretTlsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @Tag("slow")
     void clientsLeaveAServerWithAWithdrawnSecretAndDoNotReturn(boolean isNative) throws Exception {
         ClusterSecrets secrets = ClusterSecrets.fromFile(write("a", "b"));
         SecretTls tls = tls(secrets, isNative);

@@ -19,6 +19,7 @@ import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -153,6 +154,7 @@ final class DirectAppendsTest {
     }
 
     @Test
+    @Tag("slow")
     void aChunkThatFailsLaterFailsTheSyncAndDoesNotCount() throws Exception {
         try (Disk.Writer file = almostTooLong()) {
             appendChunks(file, 0, 2);
@@ -165,6 +167,7 @@ final class DirectAppendsTest {
     }
 
     @Test
+    @Tag("slow")
     void aChunkThatFailsLaterFailsOneOfTheNextAppends() throws Exception {
         try (Disk.Writer file = almostTooLong()) {
             assertThatThrownBy(() -> appendChunks(file, 0, CHUNKS)).isInstanceOf(StorageException.class);

@@ -32,9 +32,11 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Sessions, waiting, cancellation and limits of a fetch. */
+@Tag("slow")
 class FetchSessionsAndTimeTest extends FetchFixture {
     @Test
     void aSessionThatThePeerForgotIsOpenedAgain() throws InterruptedException {

@@ -22,6 +22,7 @@ import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** One file from three peers at once. */
@@ -41,6 +42,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void theSenderOfAChunkIsKnownWhileItIsAppended() throws Exception {
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), content.length));
         Map<NodeId, Long> counted = new HashMap<>();
@@ -53,6 +55,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void noMoreThanTheWindowIsRequestedAhead() throws Exception {
         FetchItem item = striped(0);
         List<Long> ahead = new ArrayList<>();
@@ -66,6 +69,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void othersSendTheRangesOfPeersThatAreDeadOrLackTheFile() throws Exception {
         network.disconnect(PEER);
         second.files.doubt(entry);
@@ -76,6 +80,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void theFirstPeerSendsTheRestInAnOrdinaryFetchIfTheOthersLackTheFile() throws Exception {
         FetchItem item = item(peer.hold("rare", 2, content), content, 0)
                 .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
@@ -91,6 +96,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void othersSendTheRangesOfAPeerThatStalls() throws Exception {
         changeFramesOf(
                 second, frame -> new Sent(frame.bytes(), Duration.ofHours(1).toNanos()));
@@ -101,6 +107,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aRequestGetsAHeadStartOnTheNextOneToItsPeer() throws Exception {
         List<Long> requestNanos = new ArrayList<>();
         network.connect(second.id, (request, out) -> {
@@ -120,6 +127,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void peersThatDoNotAnswerTheHandshakeAreAwaitedTogether() throws Exception {
         silenceAllButTheFirstPeer();
         long begun = scheduler.nanoTime();
@@ -132,6 +140,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aCancelledFetchEndsItsHandshakesAndBlamesNobody() throws Exception {
         silenceAllButTheFirstPeer();
         FetchItem plain = item(entry, content, 0);
@@ -144,6 +153,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void anotherWorkerCompletesAHandshakeThatIsNotPolled() throws Exception {
         network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 1_000_000)));
         PeerSessions sessions = newSessions();
@@ -159,6 +169,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aPolledRenewalDelaysNoOtherWorker() throws Exception {
         PeerSessions sessions = newSessions();
         Waiting waiting = new Waiting(scheduler, () -> false);
@@ -183,6 +194,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void badBytesAreBlamedOnTheirSender() throws Exception {
         changeFramesOf(second, frame -> {
             frame.bytes()[frame.bytes().length - 1] ^= 1;
@@ -197,6 +209,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aWrongPartialFileIsBlamedOnNobody() throws Exception {
         FetchItem item = item(entry, SampleFiles.content(2, content.length), 2 * MIB)
                 .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
@@ -206,6 +219,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aPeerThatIsTwiceAsFastGetsTwiceAsMuch() {
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0))).containsExactly(PEER, second.id);
@@ -220,6 +234,7 @@ final class StripedFetchTest extends FetchFixture {
     }
 
     @Test
+    @Tag("slow")
     void aRangeGoesToThePeerThatIsNearlyDoneAndNotToOneThatHasJustBegunOrIsLate() {
         long rangeNanos = 100_000_000;
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));

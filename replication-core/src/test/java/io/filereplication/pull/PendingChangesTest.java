@@ -23,6 +23,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -188,6 +189,7 @@ class PendingChangesTest {
     }
 
     @Test
+    @Tag("slow")
     void everyReaderFindsEveryRowOnce() {
         for (int seed = 0; seed < HISTORIES; seed++) {
             History history = new History(new Random(seed));

@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** How the puller handles each outcome of a fetch, and its other promises. */
@@ -249,6 +250,7 @@ class PullerOutcomesTest {
 
     /** An operator has a day to undo a mistaken delete. */
     @Test
+    @Tag("slow")
     void manyFilesAreRemovedInOneSwitchAndEachCanBeRestored() throws Exception {
         List<FilePath> paths = new ArrayList<>();
         for (int i = 0; i < 300; i++) {

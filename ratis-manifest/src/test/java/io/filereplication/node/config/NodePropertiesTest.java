@@ -18,6 +18,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -191,6 +192,7 @@ class NodePropertiesTest {
 
     @ParameterizedTest
     @ValueSource(strings = {", ", "\nnode.peers="})
+    @Tag("slow")
     void tooManyPeersAreRejected(String separator) throws Exception {
         Map<String, String> values = read(
                 IntStream.range(0, 20_000)
