@@ -646,8 +646,8 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     /** Implements {@code ReplicatedGroup.drain}. {@code server} serves this node's files. */
     public boolean drain(FileServer server, Duration timeout) throws InterruptedException {
         Deadline deadline = new Deadline(node.scheduler(), timeout);
-        server.pause();
         boolean quiet = await(() -> underWay() == 0, deadline);
+        server.pause(); // only now, because the holders of a put fetch its bytes from this node
         quiet &= node.puller().drain(deadline.left());
         return await(() -> server.stats().transfers() == 0, deadline) && quiet;
     }

@@ -311,8 +311,8 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It pauses
-     * serving, waits for this node's puts and registrations, pauses pulling, and waits for the current pulls and
+     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It waits
+     * for this node's puts and registrations, pauses serving and pulling, and waits for the current pulls and
      * responses, at most {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and {@link
      * #resumePulling}.
      *

@@ -245,6 +245,7 @@ final class ApplyLoop {
         shown = log.stateAt(lastInstall);
         heard = log.positionOf(lastInstall);
         world.checks().manifestMoved(node);
+        world.promises().snapshotInstalled();
         node.snapshotTaken(lastInstall);
         world.readers().compares(node);
     }

@@ -222,11 +222,13 @@ final class Callers {
                 life.process(),
                 "drain",
                 () -> life.calls().make("drain", () -> {
+                    long before = life.manifest().statistics().changesExpired();
                     if (!life.drainAll(TIMEOUT)) {
-                        world.checks()
-                                .violated(
-                                        life.node(),
-                                        "drain waited in vain for the puts of its node, although nothing failed");
+                        long expired = life.manifest().statistics().changesExpired() - before;
+                        String why = expired < Promises.MAX_EXPIRIES
+                                ? "although nothing failed"
+                                : "because a change has expired " + expired + " times";
+                        world.checks().violated(life.node(), "drain waited in vain for the puts of its node, " + why);
                     }
                 }));
     }

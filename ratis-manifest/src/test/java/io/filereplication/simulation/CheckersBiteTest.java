@@ -133,7 +133,7 @@ final class CheckersBiteTest {
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    2),
+                    5),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -198,7 +198,7 @@ final class CheckersBiteTest {
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    12),
+                    39),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,

@@ -69,19 +69,9 @@ final class Ending {
         if (unpublished == null) {
             inspect(false);
         } else {
-            world.checks()
-                    .violated(
-                            world.nodes().get(0),
-                            "the faults have ended, but " + unpublished
-                                    + (areAllBytesEverywhere() ? ", although it has all bytes" : ""));
+            world.checks().violated(world.nodes().get(0), "the faults have ended, but " + unpublished);
         }
         return unpublished == null;
-    }
-
-    private boolean areAllBytesEverywhere() {
-        return world.log().head().entries().values().stream()
-                .allMatch(entry -> world.nodes().stream()
-                        .allMatch(node -> !node.wants(entry) || node.hasIntact(entry.path(), entry.sha256())));
     }
 
     private void inspect(boolean isFinal) {

@@ -14,6 +14,7 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.Forwarder;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -21,6 +22,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntPredicate;
@@ -81,6 +83,19 @@ final class ForwardingTest {
                 assertThat(partials(member)).isEmpty();
             }
         });
+    }
+
+    @Test
+    void aPutThatIsUnderWayGetsItsQuorumWhileItsNodeDrains() {
+        run(
+                3,
+                () -> life(1).calls().make("drain", () -> {
+                    CompletableFuture<FileEntry> put =
+                            life(1).calls().files().putAsync(PATH, world.fileWith(content(CHUNK + 1)), Attributes.NONE);
+
+                    assertThat(life(1).drainAll(Duration.ofSeconds(30))).isTrue();
+                    assertThat(life(1).calls().await(put).path()).isEqualTo(PATH);
+                }));
     }
 
     @Test

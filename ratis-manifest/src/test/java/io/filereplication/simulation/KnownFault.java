@@ -12,22 +12,20 @@ enum KnownFault {
     ACKNOWLEDGED_WITHOUT_BYTES(
             "lacks the bytes that an equal put had published before the application replaced them", 241),
     REGISTRATION_DELETES_A_KEPT_FILE("in which it was promised, to make room for a link", 415),
-    REPLACED_VERSION_IS_IN_NO_TRASH("was replaced before any node had published it, and is in no trash", 155),
+    REPLACED_VERSION_IS_IN_NO_TRASH(
+            "was replaced before any node had published it, and is in no trash|has skipped it with a snapshot", 155),
     EQUAL_FILE_IS_TAKEN_FOR_A_MOVE("and is in no trash, because an equal file of the same age has another path", 209),
-    REJECTED_PUTS_EMPTY_THE_TRASH("the trash gave way while the bytes of a failed put stayed", 12),
+    REJECTED_PUTS_EMPTY_THE_TRASH("the trash gave way while the bytes of a failed put stayed", 236),
     EMPTIED_VERSION_RETURNS(
             "is in the trash again after it was emptied, because a failed put has brought its bytes", 198),
     CALLER_GETS_ANOTHER_ENTRY(
             "did not get its own entry, because the path was written again before its node read it", 103),
     INTERRUPT_DELETES_DIGESTS("after an interrupted put of equal bytes", 54),
     DIGESTS_LEAK("the digests of a content stay after its last file is gone", 280),
-    FAILED_RENAME_SHARES_AN_INODE("share an inode after a failed rename", 29),
-    CHANGE_STAYS_UNPUBLISHED(
-            "the faults have ended, but .*: it (lacks|has other bytes).*, although it has all bytes", 211),
-    DRAIN_BLOCKS_OWN_PUTS("drain waited in vain for the puts of its node", 12),
+    FAILED_RENAME_SHARES_AN_INODE("share an inode after a failed rename", 1),
     CHANGE_STARVES("a change has expired [0-9]+ times", 170);
 
-    /** A seed of {@link Variant#CALLERS} that found the fault last time. The search begins there. */
+    /** The seed with which {@link KnownFaultsTest} found the fault last time. Its search begins there. */
     final long seed;
 
     private final String complaint;

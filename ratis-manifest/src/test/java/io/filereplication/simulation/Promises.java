@@ -33,7 +33,7 @@ import org.jspecify.annotations.Nullable;
 /** Checks the promises of the API to its callers: acknowledgements, rejections, the trash, and that nothing leaks. */
 final class Promises {
     /** A change that loses so many rounds in a row may never win one. */
-    private static final int MAX_EXPIRIES = 5;
+    static final int MAX_EXPIRIES = 5;
 
     private final World world;
     private final Kernel kernel;
@@ -67,6 +67,9 @@ final class Promises {
     private final Map<Life, Long> earlyFiles = new HashMap<>();
     /** Up to this step, a trash or a disk was too small, or a journal was lost. */
     private long excusedUntil = -1;
+
+    /** The last step at which a node has installed a snapshot. */
+    private long installedAt = -1;
 
     private int recorded;
 
@@ -307,6 +310,10 @@ final class Promises {
         return isInterrupt ? " after an interrupted put of equal bytes" : "";
     }
 
+    void snapshotInstalled() {
+        installedAt = kernel.steps();
+    }
+
     void journalLost() {
         excusedUntil = kernel.steps();
     }
@@ -373,9 +380,7 @@ final class Promises {
                         lives.get(0),
                         loss.entry() + how + (wasPublished ? "" : " before any node had published it")
                                 + ", and is in no trash"
-                                + (hasTwin(loss.entry())
-                                        ? ", because an equal file of the same age has another path"
-                                        : ""));
+                                + causeOf(loss, wasPublished));
             }
         });
         for (int position = 1; position <= log.lastPosition() && !rejected.isEmpty(); position++) {
@@ -386,6 +391,13 @@ final class Promises {
                 }
             }
         }
+    }
+
+    private String causeOf(Loss loss, boolean wasPublished) {
+        if (hasTwin(loss.entry())) {
+            return ", because an equal file of the same age has another path";
+        }
+        return !wasPublished && installedAt > loss.step() ? ", because a node has skipped it with a snapshot" : "";
     }
 
     /** The store recognizes a move by the content and the creation time. */

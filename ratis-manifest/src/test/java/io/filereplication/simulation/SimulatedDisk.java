@@ -224,6 +224,10 @@ final class SimulatedDisk implements Disk {
         boolean[] done = {false};
         try {
             change("rename", name + " " + other, () -> {
+                if (node.world().variant().failsRename(other)) {
+                    faults.felt(FaultKind.STORAGE_ERROR, node);
+                    throw new StorageException("Injected: rename " + name);
+                }
                 byte[] trashed = other.startsWith(OWN + "/trash/") ? disk.bytes(name) : null;
                 disk.rename(name, other);
                 if (name.startsWith(PARTIAL) && other.startsWith(KEPT)) {

@@ -101,6 +101,11 @@ interface Variant {
         return true;
     }
 
+    /** True if the disk fails to rename a file to this name, besides its errors by chance. */
+    default boolean failsRename(String name) {
+        return false;
+    }
+
     /** Whether an fsync of this name does anything. */
     default boolean syncs(String name) {
         return true;

@@ -263,8 +263,13 @@ final class PendingChanges {
     }
 
     /** Records that all bytes of this file are here. */
-    synchronized void arrived(FileEntry entry) {
-        ChangeGroup group = groups.map.get(entry.path());
+    void arrived(FileEntry entry) {
+        check(entry.path());
+    }
+
+    /** Lets {@link #next} check the change of this path again, if there is one. */
+    synchronized void check(FilePath path) {
+        ChangeGroup group = groups.map.get(path);
         if (group != null) {
             toCheck.add(group);
         }

@@ -70,6 +70,8 @@ final class Removals {
     }
 
     private void onResults(List<FilePath> paths, List<Removal> removals, Consumer<FilePath> onRemoved) {
+        // A file that the removal has spared did not count as published meanwhile, so its change may be complete now.
+        paths.forEach(parts.changes()::check);
         List<FilePath> postponed = new ArrayList<>();
         for (int i = 0; i < paths.size(); i++) {
             if (removals.get(i).file() != null) {

@@ -47,6 +47,41 @@ class PullerChangesTest {
     }
 
     @Test
+    void aChangeThatBecomesCompleteDuringARemovalNeedsNoScan() {
+        change("rows", List.of(INDEX, LATEST));
+        List<FileEntry> again = new ArrayList<>();
+        node.files.hook = method -> {
+            if (method.equals("remove") && again.isEmpty()) {
+                node.fetcher.withheld.add(MERGED);
+                again.addAll(change("rows", List.of(MERGED, INDEX)));
+                arrivesAtNextSync(MERGED);
+            }
+        };
+
+        node.manifest.delete(INDEX);
+        node.manifest.delete(LATEST);
+        node.advance(Duration.ofSeconds(5));
+
+        assertThat(again).hasSize(2).allSatisfy(node::assertHere);
+        node.assertNotHere(LATEST);
+    }
+
+    /** Lets the file arrive in the middle of a switch. */
+    private void arrivesAtNextSync(FilePath path) {
+        node.files.disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk disk) {}
+
+            @Override
+            public void syncs(MemoryDisk disk) {
+                disk.watch(null);
+                node.fetcher.withheld.remove(path);
+                node.advance(Duration.ofSeconds(2));
+            }
+        });
+    }
+
+    @Test
     void theOldFilesStayUntilAllNewOnesAreWhole() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
