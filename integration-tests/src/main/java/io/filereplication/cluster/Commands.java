@@ -227,7 +227,7 @@ public final class Commands implements AutoCloseable {
         cluster.member(id).kill();
     }
 
-    /** Lets node {@code id} end by itself without failing the test, until {@link #awaitExit}. */
+    /** Lets node {@code id} end by itself without failing the test, until the test stops it or awaits its exit. */
     public void expectDeath(String id) {
         cluster.member(id).expectDeath();
     }

@@ -70,6 +70,7 @@ class MembersIT {
             // If the answer to a command is lost, the user repeats the command. The repetition must succeed.
             assertThat(members(commands.on("n1", "member", "add", n2, "--json")))
                     .isEqualTo(2);
+            commands.expectDeath("n2"); // A removed node may end by itself.
             assertThat(members(commands.on("n1", "member", "remove", "n2", "--json")))
                     .isEqualTo(1);
             assertThat(members(commands.on("n1", "member", "remove", "n2", "--json")))

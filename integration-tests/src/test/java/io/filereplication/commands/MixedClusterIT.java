@@ -91,6 +91,7 @@ class MixedClusterIT {
                 assertThat(running.inRaftStorage(joins, "sm")).anyMatch(name -> name.startsWith("snapshot."));
                 assertThat(listing(joins)).isEqualTo(listing(leader)).isNotEmpty();
                 running.on(joins, "verify").succeeds();
+                running.expectDeath(joins); // A removed node may end by itself.
                 running.on(joins, "member", "remove", joins).succeeds();
                 running.stop(joins);
             }

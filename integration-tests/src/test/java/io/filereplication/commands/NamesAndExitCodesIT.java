@@ -200,6 +200,8 @@ class NamesAndExitCodesIT {
         commands.await("the node has four requests", () -> requests(node) == 4);
 
         commands.kill(id);
+        // The killed JVM cannot delete the socket that it has opened for jcmd.
+        Files.deleteIfExists(Path.of(System.getProperty("java.io.tmpdir"), ".java_pid" + node.pid()));
 
         for (Future<Result> change : changes) {
             Result result = change.get(60, TimeUnit.SECONDS);

@@ -79,8 +79,13 @@ final class Browser implements AutoCloseable, WebSocket.Listener {
             command.add("--no-sandbox");
         }
         command.add("about:blank");
+        ProcessBuilder browser = new ProcessBuilder(command).redirectErrorStream(true);
+        // Chromium would leave files in these directories.
+        for (String variable : List.of("HOME", "TMPDIR", "XDG_CONFIG_HOME")) {
+            browser.environment().put(variable, profile.getParent().toString());
+        }
         List<Process> started = ProcessBuilder.startPipeline(List.of(
-                new ProcessBuilder(command).redirectErrorStream(true),
+                browser,
                 new ProcessBuilder("cat")
                         .redirectOutput(profile.resolveSibling("browser.log").toFile())));
         process = started.get(0);
