@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -67,6 +68,7 @@ class ControlSocketTest {
     }
 
     @Test
+    @Tag("root")
     void aNodeDoesNotTakeTheOwnerOfAReplacedSocketForItsUser() throws Exception {
         assumeTrue(isRoot(), "only root can give a file away");
         Path replaced = Files.createFile(directory("shared", "rwxrwxr-x").resolve("s"));
@@ -101,6 +103,7 @@ class ControlSocketTest {
 
     /** 0.4.0 advised to move the socket out of a directory that a group can write to. */
     @Test
+    @Tag("root")
     void rootReachesAServiceWhoseGroupCanWriteToItsSettings() throws Exception {
         Path shared = directory("shared", "rwxrwxr-x");
         Path elsewhere = directory("elsewhere", "rwx------").resolve("s");
