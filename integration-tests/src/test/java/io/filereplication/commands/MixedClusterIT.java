@@ -66,10 +66,13 @@ class MixedClusterIT {
             running.awaitWell("n2");
             running.use(present);
             Result emptied = running.on("n2", "trash", "empty", "--json");
-            assertThat(emptied.code()).isEqualTo(8);
+            // The trash came with 0.4.0.
+            boolean hasTrash = !released.getFileName().toString().matches(".*(41f6ac2|4bd12410|713c3cfa).*");
+            String ofReleased = hasTrash ? "emptied" : "too_old";
+            assertThat(emptied.code()).isEqualTo(hasTrash ? 0 : 8);
             assertThat(emptied.json())
                     .extracting(member -> member.get("outcome").getStringValue())
-                    .containsExactly("too_old", "emptied", "too_old");
+                    .containsExactly(ofReleased, "emptied", ofReleased);
             for (String leader : List.of("n1", "n2")) {
                 lead(leader);
                 for (String node : List.of("n1", "n2")) {
