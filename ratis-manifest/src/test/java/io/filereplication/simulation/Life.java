@@ -379,7 +379,7 @@ final class Life {
         return opened;
     }
 
-    /** Whether the files are open. */
+    /** Returns true if the files are open. */
     boolean isOpen() {
         return calls != null;
     }
@@ -515,7 +515,7 @@ final class Life {
         return calls != null && !calls.running().isEmpty();
     }
 
-    /** Whether no pull may begin. */
+    /** Returns true if no pull may begin. */
     boolean isPaused() {
         return paused;
     }

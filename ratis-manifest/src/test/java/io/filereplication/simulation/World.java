@@ -220,7 +220,7 @@ final class World {
                 .originNodeId();
     }
 
-    /** What a registration at {@code position} is to the pulls of a node that applies it; null when it is the first of its path. */
+    /** Returns the effect of the registration at {@code position} on the pulls of a node that applies it, or null if it is the first of its path. */
     @Nullable
     FaultKind kindOf(FilePath path, int position) {
         if (log.changeAt(position - 1).entries().containsKey(path)) {
