@@ -35,18 +35,20 @@ class RatisArchitectureTest {
 
     @ParameterizedTest(name = "{0} does not depend on {1}")
     @CsvSource(textBlock = """
-                    ids,        workaround tls manifest stream client status metrics shipping membership upgrade recovery plugin s3 node cli
-                    workaround, tls manifest stream client status metrics shipping membership upgrade recovery plugin s3 node cli
-                    tls,        manifest stream client status metrics shipping membership upgrade recovery plugin s3 node cli
-                    manifest,   stream client status metrics shipping membership upgrade recovery plugin s3 node cli
-                    stream,     client status metrics shipping membership upgrade recovery plugin s3 node cli
-                    status,     stream client metrics shipping membership upgrade recovery plugin s3 node cli
-                    metrics,    stream client status shipping membership upgrade recovery plugin s3 node cli
+                    ids,        workaround tls manifest stream write view client status metrics shipping membership upgrade recovery plugin s3 node cli
+                    workaround, tls manifest stream write view client status metrics shipping membership upgrade recovery plugin s3 node cli
+                    tls,        manifest stream write view client status metrics shipping membership upgrade recovery plugin s3 node cli
+                    manifest,   stream write view client status metrics shipping membership upgrade recovery plugin s3 node cli
+                    stream,     write view client status metrics shipping membership upgrade recovery plugin s3 node cli
+                    status,     stream write view client metrics shipping membership upgrade recovery plugin s3 node cli
+                    metrics,    stream write view client status shipping membership upgrade recovery plugin s3 node cli
+                    write,      stream view client shipping membership upgrade recovery plugin s3 node cli
+                    view,       stream write client shipping membership upgrade recovery plugin s3 node cli
                     client,     stream shipping membership upgrade recovery plugin s3 node cli
-                    shipping,   manifest stream client status metrics membership upgrade recovery plugin s3 node cli
+                    shipping,   manifest stream write view client status metrics membership upgrade recovery plugin s3 node cli
                     membership, shipping upgrade recovery plugin s3 node cli
                     upgrade,    shipping membership recovery plugin s3 node cli
-                    recovery,   stream client status metrics shipping membership upgrade plugin s3 node cli
+                    recovery,   stream write view client status metrics shipping membership upgrade plugin s3 node cli
                     plugin,     s3 node cli
                     node,       cli
                     cli.console, cli.session cli.change cli.cluster cli.read cli.sync cli.backup cli.server
@@ -72,7 +74,7 @@ class RatisArchitectureTest {
                 .should()
                 .resideInAnyPackage(
                         patterns(
-                                "ids workaround tls manifest stream client status metrics shipping membership upgrade recovery plugin s3 node cli"))
+                                "ids workaround tls manifest stream write view client status metrics shipping membership upgrade recovery plugin s3 node cli"))
                 .check(CLASSES);
     }
 
@@ -198,7 +200,7 @@ class RatisArchitectureTest {
                 .that()
                 .resideInAnyPackage(patterns("manifest"))
                 .or()
-                .haveNameMatching(".*\\.client\\.(LocalFileReplication|LocalFileChange|Writer)")
+                .haveNameMatching(".*\\.(client\\.LocalFileReplication|write\\..*)")
                 .should()
                 .callMethodWhere(DescribedPredicate.describe(
                         "writes a line above DEBUG",

@@ -1,13 +1,13 @@
 package io.filereplication.benchmark;
 
-import io.filereplication.client.ChangeResult;
-import io.filereplication.client.Writer;
-import io.filereplication.client.WriterSettings;
 import io.filereplication.cluster.ManifestMember;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.write.ChangeResult;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

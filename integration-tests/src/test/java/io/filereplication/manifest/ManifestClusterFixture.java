@@ -1,11 +1,11 @@
 package io.filereplication.manifest;
 
-import io.filereplication.client.Writer;
-import io.filereplication.client.WriterSettings;
 import io.filereplication.cluster.ManifestMember;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;

@@ -6,11 +6,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FilePath;
-import io.filereplication.client.Writer;
-import io.filereplication.client.WriterSettings;
 import io.filereplication.cluster.ManifestMember;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.client.RaftClient;

@@ -7,6 +7,7 @@ import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Ticker;
 import io.filereplication.tls.TlsProbe;
+import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.UnknownHostException;

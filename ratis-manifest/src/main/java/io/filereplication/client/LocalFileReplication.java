@@ -1,7 +1,6 @@
 package io.filereplication.client;
 
 import io.filereplication.Attributes;
-import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
 import io.filereplication.FileChange;
@@ -15,7 +14,6 @@ import io.filereplication.FollowedViews;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
-import io.filereplication.client.ViewLoop.Made;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestStatistics;
@@ -27,6 +25,11 @@ import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.view.PendingView;
+import io.filereplication.view.ViewFollowers;
+import io.filereplication.view.ViewLoop.Made;
+import io.filereplication.write.LocalNode;
+import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
@@ -36,7 +39,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -58,18 +60,17 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     private final LocalNode node;
     private final Supplier<CompletableFuture<Void>> barrier;
-    private final Combiner combiner;
+    private final Writes writes;
     private final TrashRequests trash;
     private final NodeLog log;
-    private final PendingCalls pending = new PendingCalls();
     private final ViewFollowers followers;
 
     private volatile boolean closed;
 
-    /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the {@link Combiner}; the caller closes it. */
+    /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that small changes share; the caller closes it. */
     public LocalFileReplication(
             LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash, Scheduler batches) {
-        this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
+        this.writes = new Writes(node, barrier, batches);
         this.trash = trash;
         this.node = node;
         this.barrier = barrier;
@@ -81,166 +82,51 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     }
 
     @Override
-    public LocalFileChange change() {
-        return new LocalFileChange(pending, node, combiner);
+    public FileChange change() {
+        return writes.change();
     }
 
     @Override
     public CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
-        if (!(change instanceof LocalFileChange local)) {
-            return FileReplication.super.commitIf(change, condition);
-        }
-        try (local) {
-            return node.handOver(local.submit(Objects.requireNonNull(condition, "condition")));
-        }
-    }
-
-    /**
-     * Adds a put to one of this node's changes, and takes its bytes from the registered file {@code source}. In contrast to a copy, every
-     * holder hashes what it promises. Returns false if this node's copy is damaged, so that the caller must supply the bytes.
-     */
-    public static boolean putFrom(FileChange change, FileEntry source, FilePath target, Attributes attributes)
-            throws IOException, StorageException, InterruptedException {
-        return ((LocalFileChange) change).putFrom(source, target, attributes);
+        CompletableFuture<List<FileEntry>> done = writes.commitIf(change, condition);
+        return done != null ? done : FileReplication.super.commitIf(change, condition);
     }
 
     @Override
     public FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
-        node.checkMayBlock();
-        return PendingCalls.await(node.scheduler(), commit(change -> change.put(path, source, attributes)));
+        return writes.put(change -> change.put(path, source, attributes));
     }
 
     @Override
     public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
-        node.checkMayBlock();
-        return PendingCalls.await(node.scheduler(), commit(change -> change.put(path, source, attributes)));
+        return writes.put(change -> change.put(path, source, attributes));
     }
 
     @Override
     public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
-        return node.handOver(commitAsync(path, change -> change.put(path, source, attributes)));
+        return writes.putAsync(path, change -> change.put(path, source, attributes));
     }
 
     @Override
     public CompletableFuture<FileEntry> registerAsync(FilePath path, Attributes attributes) {
-        return node.handOver(commitAsync(path, change -> change.register(path, attributes)));
+        return writes.putAsync(path, change -> change.register(path, attributes));
     }
 
     @Override
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
-        TreeRegistration tree =
-                new TreeRegistration(node.scheduler(), node.manifest(), paths -> registerPlaced(paths, attributes));
-        pending.track("a tree below '" + prefix + "'", tree.done());
-        execute(tree.done(), () -> {
-            try {
-                node.files().unpublished(prefix, tree);
-                tree.begin();
-            } catch (StorageException | RuntimeException e) {
-                tree.done().completeExceptionally(e);
-            }
-        });
-        return node.handOver(tree.done());
-    }
-
-    /** Registers each file by a change of its own. The changes share log entries. */
-    private List<CompletableFuture<FileEntry>> registerPlaced(List<FilePath> paths, Attributes attributes) {
-        return node.files().keepPlaced(paths).stream()
-                .map(placed -> {
-                    try (LocalFileChange change = change()) {
-                        change.partOfTree()
-                                .add(placed.orThrow(), attributes)
-                                .expect(placed.orThrow().path(), null);
-                        return change.submit().thenApply(entries -> entries.get(0));
-                    } catch (StorageException | RuntimeException e) {
-                        return CompletableFuture.<FileEntry>failedFuture(e);
-                    }
-                })
-                .toList();
-    }
-
-    /** A callback that adds the operations to a change. */
-    @FunctionalInterface
-    private interface Filling {
-        void fill(FileChange change) throws IOException, StorageException, InterruptedException;
-    }
-
-    private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
-        CompletableFuture<FileEntry> done = new CompletableFuture<>();
-        pending.track(path.toString(), done);
-        execute(done, () -> {
-            try {
-                if (!done.isDone()) {
-                    var unused = commit(filling).whenComplete((entry, failure) -> {
-                        if (failure == null) {
-                            done.complete(entry);
-                        } else {
-                            done.completeExceptionally(Reasons.unwrap(failure));
-                        }
-                    });
-                }
-            } catch (IOException | StorageException | RuntimeException e) {
-                done.completeExceptionally(e);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                done.completeExceptionally(e);
-            }
-        });
-        return done;
-    }
-
-    /** Commits a change of one file. */
-    private CompletableFuture<FileEntry> commit(Filling filling)
-            throws IOException, StorageException, InterruptedException {
-        try (LocalFileChange change = change()) {
-            filling.fill(change);
-            return change.submit().thenApply(entries -> entries.get(0));
-        }
-    }
-
-    /** Runs {@code task} on a worker. If the queue of tasks is full, {@code future} fails. */
-    private void execute(CompletableFuture<?> future, Runnable task) {
-        try {
-            node.scheduler().execute(task);
-        } catch (RejectedExecutionException e) {
-            future.completeExceptionally(e);
-        }
+        return writes.registerTreeAsync(prefix, attributes);
     }
 
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
-        node.checkMayBlock();
-        return PendingCalls.await(node.scheduler(), deleteAsync(path));
+        return writes.delete(path);
     }
 
     @Override
     public CompletableFuture<Boolean> deleteAsync(FilePath path) {
-        CompletableFuture<Void> seen =
-                node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
-        CompletableFuture<Boolean> done =
-                seen.thenComposeAsync(current -> deletePresent(path), node.scheduler()::executeSoon);
-        pending.track("the delete of " + path, done);
-        return node.handOver(done);
-    }
-
-    /** Deletes exactly the entry that is registered now. If two deletes run at the same time, one of them returns false. */
-    private CompletableFuture<Boolean> deletePresent(FilePath path) {
-        FileEntry present = node.manifest().get(path);
-        if (present == null) {
-            return CompletableFuture.completedFuture(false);
-        }
-        try (LocalFileChange change = change()) {
-            change.delete(path).expect(path, present);
-            return change.submit()
-                    .thenApply(none -> true)
-                    .exceptionallyComposeAsync(
-                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
-                                            && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
-                                    ? deletePresent(path)
-                                    : CompletableFuture.failedFuture(failure),
-                            node.scheduler()::executeSoon);
-        }
+        return writes.deleteAsync(path);
     }
 
     @Override
@@ -509,7 +395,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
-        pending.track("the acceptance of the manifest", done);
+        writes.track("the acceptance of the manifest", done);
         var unused = node.writer()
                 .awaitCurrent()
                 .whenCompleteAsync(
@@ -640,7 +526,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
 
     /** The number of unfinished puts and registrations of this node. */
     public int underWay() {
-        return pending.size();
+        return writes.underWay();
     }
 
     /** Implements {@code ReplicatedGroup.drain}. {@code server} serves this node's files. */
@@ -669,6 +555,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         followers.nodeClosed();
         node.writer().close();
         node.scheduler().close();
-        pending.close();
+        writes.close();
     }
 }

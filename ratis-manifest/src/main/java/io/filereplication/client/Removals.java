@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Deadline;
+import io.filereplication.write.LocalNode;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -17,6 +17,7 @@ import io.filereplication.store.LocalFiles.Emptied;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Credentials;
+import io.filereplication.write.LocalNode;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;

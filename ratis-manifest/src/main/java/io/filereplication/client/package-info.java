@@ -1,11 +1,7 @@
 /**
- * The client API: puts and deletes files from any node, also while the leader changes.
- *
- * <p><b>Place in the flow:</b> before the log. {@link io.filereplication.client.Writer} writes changes into log entries and reads their
- * results from this node's manifest.
- *
- * <p><b>Invariant:</b> a change takes effect once or not at all. Within a timeout, the caller learns that the change took effect, was
- * rejected, or has no known outcome yet.
+ * The two implementations of {@link io.filereplication.FileReplication}, for a real node and for unit tests, and the requests that a node sends
+ * to its group. Changes are in the package {@code write}, and views in {@code view}. Programs use only
+ * {@link io.filereplication.client.InMemoryFileReplication}.
  */
 @NullMarked
 package io.filereplication.client;

@@ -1,11 +1,11 @@
 package io.filereplication.upgrade;
 
 import io.filereplication.NodeId;
-import io.filereplication.client.Writer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
+import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -30,6 +30,11 @@ import io.filereplication.store.StoreHost;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
+import io.filereplication.write.FakeLog;
+import io.filereplication.write.LocalNode;
+import io.filereplication.write.WriteHealth;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -51,54 +56,54 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
  * A {@link FileReplication} of one node without peers. Puller, store, manifest and writer are real. The log, the disk and the clock
  * are simulated, and everything runs on the test's thread.
  */
-final class OneNodesFiles {
-    static final NodeId SELF = NodeId.of("n1");
-    static final int MAX_PUTS = 50;
+public final class OneNodesFiles {
+    public static final NodeId SELF = NodeId.of("n1");
+    public static final int MAX_PUTS = 50;
     private static final AtomicLong SECONDS = new AtomicLong(1_700_000_000);
     /** Advances by one second at each call. Far ahead of the modification times in {@link MemoryDisk}. */
     private static final InstantSource CLOCK = () -> Instant.ofEpochSecond(SECONDS.getAndIncrement());
 
-    final ManualScheduler time = new ManualScheduler();
+    public final ManualScheduler time = new ManualScheduler();
     private final Random tokens = new Random(1);
-    final FakeLog log;
-    final MemoryDisk storage;
-    final Store local;
-    final Puller puller;
-    final Writer writer;
-    final LocalNode node;
-    final WriteHealth health;
-    final LocalFileReplication files;
+    public final FakeLog log;
+    public final MemoryDisk storage;
+    public final Store local;
+    public final Puller puller;
+    public final Writer writer;
+    public final LocalNode node;
+    public final WriteHealth health;
+    public final LocalFileReplication files;
     /** A majority of them must hold a file before it is registered. */
-    Set<NodeId> voters = Set.of(SELF);
+    public Set<NodeId> voters = Set.of(SELF);
     /** The answers of the other members. A member that is missing here is unreachable. */
-    final Map<NodeId, HoldAnswer> others = new HashMap<>();
+    public final Map<NodeId, HoldAnswer> others = new HashMap<>();
 
     /** The files of all hold requests. */
-    final List<FileToHold> toHold = new ArrayList<>();
+    public final List<FileToHold> toHold = new ArrayList<>();
 
     /** The number of files in each hold request. */
-    final List<Integer> requests = new ArrayList<>();
+    public final List<Integer> requests = new ArrayList<>();
     /** Replaces the answers of the reachable members for some files. */
-    final Map<FilePath, HoldAnswer> exceptions = new HashMap<>();
+    public final Map<FilePath, HoldAnswer> exceptions = new HashMap<>();
     /** Runs once during the next hold request. */
-    Runnable whileHolding = () -> {};
+    public Runnable whileHolding = () -> {};
     /** Implements {@code awaitCurrent}. */
-    Supplier<CompletableFuture<Void>> barrier;
+    public Supplier<CompletableFuture<Void>> barrier;
 
-    OneNodesFiles() throws StorageException {
+    public OneNodesFiles() throws StorageException {
         this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL);
     }
 
-    OneNodesFiles(int maxPuts) throws StorageException {
+    public OneNodesFiles(int maxPuts) throws StorageException {
         this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL, maxPuts);
     }
 
-    OneNodesFiles(ReplicationFilter filter) throws StorageException {
+    public OneNodesFiles(ReplicationFilter filter) throws StorageException {
         this(new MemoryDisk(), new FakeLog(), filter);
     }
 
     /** A node that starts with the disk and the log of an earlier process. */
-    OneNodesFiles(MemoryDisk storage, FakeLog log, ReplicationFilter filter) throws StorageException {
+    public OneNodesFiles(MemoryDisk storage, FakeLog log, ReplicationFilter filter) throws StorageException {
         this(storage, log, filter, MAX_PUTS);
     }
 
@@ -140,7 +145,8 @@ final class OneNodesFiles {
     }
 
     /** Creates an end of the requests that empty the trash, which reaches {@code members}. */
-    TrashRequests trash(byte[] secret, Map<NodeId, Function<ByteString, CompletableFuture<ByteString>>> members) {
+    public TrashRequests trash(
+            byte[] secret, Map<NodeId, Function<ByteString, CompletableFuture<ByteString>>> members) {
         MemberTransport transport = new MemberTransport() {
             @Override
             public Set<NodeId> others() {
@@ -155,7 +161,7 @@ final class OneNodesFiles {
         return new TrashRequests(node, credentials(secret), transport, time, tokens);
     }
 
-    static Credentials credentials(byte[] secret) {
+    public static Credentials credentials(byte[] secret) {
         return new Credentials(ClusterSecrets.of("k", secret), "", FakeLog.GROUP, SELF);
     }
 
@@ -183,23 +189,23 @@ final class OneNodesFiles {
     }
 
     /** Starts the puller, which publishes registered files. */
-    void startPulling() {
+    public void startPulling() {
         puller.start();
         time.runReady();
     }
 
     /** If true, writes to the journal fail, so no file is published. */
-    void publishesNothing(boolean is) {
+    public void publishesNothing(boolean is) {
         storage.failWhen(StorageException.Kind.FAILED, step -> is && step.startsWith("write .filereplication/journal"));
     }
 
     /** The published bytes of {@code path}, or null. */
-    byte[] published(FilePath path) {
+    public byte[] published(FilePath path) {
         return storage.published().get(path);
     }
 
     /** Names of kept and partial files, without deleted and replaced ones. */
-    List<String> kept() throws StorageException {
+    public List<String> kept() throws StorageException {
         List<String> deleted =
                 local.deleted("").map(file -> file.entry().sha256().hex()).toList();
         return Stream.concat(
@@ -210,12 +216,12 @@ final class OneNodesFiles {
     }
 
     /** Compares the manifest with the disk, and deletes bytes that are no longer needed. */
-    void collect() {
+    public void collect() {
         puller.runCatchUp();
         time.advance(Duration.ofMinutes(1));
     }
 
-    void close() {
+    public void close() {
         files.close();
         puller.close();
         local.close();

@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
-import io.filereplication.client.Writer;
-import io.filereplication.client.WriterSettings;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.ApplyOutcome;
 import io.filereplication.manifest.LogEntries;
@@ -15,6 +13,8 @@ import io.filereplication.manifest.Session;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.upgrade.FormatUpgrade;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -4,8 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
-import io.filereplication.client.Writer;
-import io.filereplication.client.WriterSettings;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.ApplyOutcome;
 import io.filereplication.manifest.LogEntries;
@@ -16,6 +14,8 @@ import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.upgrade.LeaderDuties;
+import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -2,10 +2,10 @@ package io.filereplication.simulation;
 
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
-import io.filereplication.client.Writer;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.TermReport;
+import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;

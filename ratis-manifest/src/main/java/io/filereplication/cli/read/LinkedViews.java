@@ -1,7 +1,7 @@
 package io.filereplication.cli.read;
 
-import io.filereplication.client.ViewLoop;
 import io.filereplication.time.Ticker;
+import io.filereplication.view.ViewLoop;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

@@ -12,7 +12,6 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
-import io.filereplication.client.SourceFile;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
@@ -29,6 +28,8 @@ import io.filereplication.node.control.proto.ControlProtocol.PutProto;
 import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.time.Deadline;
+import io.filereplication.write.SourceFile;
+import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -209,7 +210,7 @@ final class ChangeRequest {
                 toDelete.remove(same.path());
                 return true;
             }
-            return LocalFileReplication.putFrom(change, same, path, attributes);
+            return Writes.putFrom(change, same, path, attributes);
         } catch (StorageException | FileNotLocalException | FileNotRegisteredException | ChangeRefusedException e) {
             return false;
         }

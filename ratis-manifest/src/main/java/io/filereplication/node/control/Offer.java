@@ -1,7 +1,7 @@
 package io.filereplication.node.control;
 
-import io.filereplication.client.SourceFile;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
+import io.filereplication.write.SourceFile;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.LinkOption;

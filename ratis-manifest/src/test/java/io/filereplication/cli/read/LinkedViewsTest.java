@@ -3,7 +3,7 @@ package io.filereplication.cli.read;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.client.ViewLoop;
+import io.filereplication.view.ViewLoop;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,0 +1,182 @@
+package io.filereplication.view;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FileReplication.View;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.pull.PinnedFiles;
+import io.filereplication.pull.Puller;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.view.ViewLoop.Made;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is closed. The order in
+ * which this node publishes files therefore does not matter.
+ *
+ * <p>Linking the published files would not give one index, because changes without a common path overtake each other.
+ *
+ * <p>Not for programs. Used by one thread. No method waits for a peer: the caller polls.
+ */
+public final class PendingView implements AutoCloseable {
+    /** The {@link View#logIndex} of files that are not known to be the manifest at one index. */
+    public static final long NO_INDEX = -1;
+
+    private final Manifest manifest;
+    private final LocalFiles files;
+    private final Puller puller;
+    private final String prefix;
+
+    private @Nullable Chosen chosen;
+    private String obstacle = "";
+
+    private record Chosen(View view, PinnedFiles pinned) {}
+
+    public PendingView(Manifest manifest, LocalFiles files, Puller puller, String prefix) {
+        this.manifest = manifest;
+        this.files = files;
+        this.puller = puller;
+        this.prefix = prefix;
+    }
+
+    /**
+     * Returns the view if all its files are here, and otherwise null; see {@link #obstacle}.
+     *
+     * @param directory gets the links; null: the caller opens the files before it closes this object
+     */
+    public @Nullable View poll(@Nullable Path directory) throws StorageException {
+        Chosen now = chosen == null ? chooseManifest() : chosen;
+        if (now == null) {
+            return null;
+        }
+        FileEntry missing = now.pinned().firstMissing();
+        if (missing != null) {
+            obstacle = "This node does not have " + missing.path() + " of log index "
+                    + now.view().logIndex() + " yet";
+            if (now.view().logIndex() == NO_INDEX || !now.pinned().fetchMissing()) {
+                close();
+            }
+            return null;
+        }
+        if (directory != null && !files.link(now.view().files(), directory)) {
+            obstacle = "A file was damaged or deleted on this node";
+            close();
+            return null;
+        }
+        return now.view();
+    }
+
+    /**
+     * Like {@link #poll(Path)}, but makes no links if the view has the fingerprint {@code unless}. The result has that fingerprint then.
+     */
+    public @Nullable Made<View> poll(Path directory, long unless) throws StorageException {
+        View view = poll(null);
+        if (view == null) {
+            return null;
+        }
+        // Before the links are made: if a file is repaired in between, the next view has another fingerprint.
+        long fingerprint = fingerprint(view.files(), files.inodes(view.files())) + 2 * view.excluded(); // stays odd
+        return fingerprint == unless || poll(directory) != null ? new Made<>(directory, view, fingerprint) : null;
+    }
+
+    /**
+     * Returns a number other than 0 that identifies the files of a view. It covers their inodes, because the repair of a damaged file changes
+     * no entry, and the older view still has the damaged bytes.
+     */
+    public static long fingerprint(List<FileEntry> entries, long[] inodes) {
+        MessageDigest digest = Sha256.newDigest();
+        ByteBuffer bytes = ByteBuffer.allocate(Sha256.BYTES + 2 * Long.BYTES + Integer.BYTES);
+        for (int i = 0; i < entries.size(); i++) {
+            FileEntry entry = entries.get(i);
+            entry.sha256().write(bytes.clear());
+            digest.update(bytes.putLong(entry.lsn().index())
+                    .putInt(entry.lsn().ordinal())
+                    .putLong(inodes[i])
+                    .flip());
+        }
+        return ByteBuffer.wrap(digest.digest()).getLong() | 1;
+    }
+
+    private @Nullable Chosen chooseManifest() throws StorageException {
+        if (!puller.isPulling()) {
+            obstacle = "This node has not reached a leader since its start, or is still catching up with the log";
+            return null;
+        }
+        if (files.surplus().files() > 0) {
+            obstacle = "This node has files of another history that the manifest does not have";
+            return null;
+        }
+        return choose(wanted(manifest.list(prefix)));
+    }
+
+    private View wanted(Manifest.Listing listing) {
+        List<FileEntry> wanted =
+                listing.entries().stream().filter(puller::wants).toList();
+        return new View(listing.index(), wanted, listing.entries().size() - wanted.size());
+    }
+
+    private Chosen choose(View view) {
+        Chosen next = new Chosen(view, puller.pin(view.files()));
+        close();
+        chosen = next;
+        return next;
+    }
+
+    /** Says why the last {@link #poll} returned null, as a sentence without a period. */
+    public String obstacle() {
+        return obstacle;
+    }
+
+    /** Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an operator must act first. */
+    public boolean canProceed() throws StorageException {
+        return chosen != null || (puller.isPulling() && files.surplus().files() == 0);
+    }
+
+    /**
+     * Makes the next {@link #poll} take the published files, which needs no other member. They have a log index only if they equal
+     * this node's manifest: after a crash, the manifest is older than the files until a leader is elected. Files that may be damaged
+     * count as excluded.
+     */
+    public void choosePublished() {
+        List<FileEntry> published = files.allPublished().stream()
+                .filter(file -> file.path().isListedWith(prefix))
+                .toList();
+        View registered = wanted(manifest.list(prefix));
+        boolean isManifest = registered.files().stream().allMatch(files::isPublished)
+                && published.stream().allMatch(file -> registeredAs(file) != null);
+        if (isManifest) {
+            choose(registered);
+            return;
+        }
+        List<FileEntry> intact = published.stream()
+                .filter(file -> files.isPublished(file) || files.isKept(file))
+                .map(this::withPresentAttributes)
+                .toList();
+        choose(new View(NO_INDEX, intact, published.size() - intact.size()));
+    }
+
+    private @Nullable FileEntry registeredAs(FileEntry file) {
+        FileEntry registered = manifest.get(file.path());
+        return registered != null && registered.hasContentOf(file) ? registered : null;
+    }
+
+    /** The journal does not have later changes of the attributes. */
+    private FileEntry withPresentAttributes(FileEntry file) {
+        FileEntry registered = registeredAs(file);
+        return registered != null && registered.lsn().isAfter(file.lsn()) ? registered : file;
+    }
+
+    /** Releases the files. A later {@link #poll} chooses a new index. */
+    @Override
+    public void close() {
+        if (chosen != null) {
+            chosen.pinned().close();
+            chosen = null;
+        }
+    }
+}

@@ -1,0 +1,410 @@
+package io.filereplication.view;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FileReplication.View;
+import io.filereplication.FollowedViews;
+import io.filereplication.Lsn;
+import io.filereplication.ManifestListener;
+import io.filereplication.StorageException;
+import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
+import io.filereplication.time.Backoff;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.view.ViewLoop.Made;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The open {@link FollowedViews} of one group. Each runs a pass of its {@link ViewLoop} when a file with its prefix changes or an old view
+ * loses its last reader. Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls nothing.
+ *
+ * <p>Not for programs. Thread-safe. With a timer, the methods of {@link ManifestListener} never block.
+ */
+public final class ViewFollowers implements ManifestListener {
+    private static final Logger LOG = LoggerFactory.getLogger(ViewFollowers.class);
+    private static final Backoff RETRY = new Backoff(Duration.ofMillis(20), Duration.ofSeconds(1));
+    private static final Duration MIN_REST = Duration.ofMillis(20);
+    /** A follower rests this many times as long as its last pass took, because the node publishes nothing while it links a view. */
+    private static final int REST_FACTOR = 3;
+    /** Waiting for files or for a leader is normal, and is logged only after this time. */
+    private static final Duration QUIET_WAIT = Duration.ofMinutes(1);
+
+    private final Executor executor;
+    private final @Nullable Scheduler timer;
+    private final Creator creator;
+    private final NodeLog log;
+    private final List<Follower> followers = new CopyOnWriteArrayList<>();
+    private volatile boolean isNodeClosed;
+
+    /** Creates one directory, and rejects a place where no view can be. */
+    @FunctionalInterface
+    public interface Creator {
+        void create(Path directory) throws StorageException;
+    }
+
+    /** Makes the views of one prefix. Throws {@link StorageException.Kind#BUSY} instead of waiting for a file or a leader. */
+    public interface Source extends ViewLoop.Source<View, StorageException> {
+        /** Releases the files of an unfinished view. */
+        default void release() {}
+    }
+
+    /**
+     * Creates an instance without followers.
+     *
+     * @param executor runs the passes and the application's callbacks
+     * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the next change
+     */
+    public ViewFollowers(Executor executor, @Nullable Scheduler timer, Creator creator, NodeLog log) {
+        this.executor = executor;
+        this.timer = timer;
+        this.creator = creator;
+        this.log = log;
+    }
+
+    /** See {@link io.filereplication.FileReplication#follow}. */
+    public FollowedViews follow(String prefix, Path directory, Source source) throws StorageException {
+        Objects.requireNonNull(prefix, "prefix");
+        PrivateViews views = PrivateViews.create(directory.toAbsolutePath().normalize(), creator, this::warn);
+        Follower follower = new Follower(prefix, views, source);
+        followers.add(follower);
+        follower.wake();
+        return follower;
+    }
+
+    private void warn(String sentence) {
+        log.warn(LOG, "{}", sentence);
+    }
+
+    /** Wakes the followers whose prefix has one of these files. */
+    public void changed(List<FileEntry> files) {
+        for (Follower follower : followers) {
+            if (files.stream().anyMatch(file -> file.path().isListedWith(follower.prefix))) {
+                follower.wake();
+            }
+        }
+    }
+
+    @Override
+    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
+        changed(puts);
+        changed(deletes);
+    }
+
+    @Override
+    public void attributesChanged(FileEntry entry) {
+        changed(List.of(entry));
+    }
+
+    @Override
+    public void replaced() {
+        followers.forEach(Follower::wake);
+    }
+
+    /** Makes no more views, and waits for those that are being linked. The last views stay until their followers are closed. */
+    public void nodeClosed() {
+        isNodeClosed = true;
+        followers.forEach(Follower::pass);
+    }
+
+    private boolean tryExecute(Runnable task) {
+        try {
+            executor.execute(task);
+            return true;
+        } catch (RejectedExecutionException | OutOfMemoryError e) { // mostly: no more threads
+            log.error(LOG, "cannot start a thread for followed views", e);
+            return false;
+        }
+    }
+
+    private final class Follower implements FollowedViews {
+        private final String prefix;
+        private final PrivateViews views;
+        private final Source source;
+        private final ViewLoop<View> loop;
+        private final List<Callback> callbacks = new CopyOnWriteArrayList<>();
+
+        /** Held during a pass, but not during a callback. Guards the disk and the fields up to {@link #isDeleted}. */
+        private final Lock passing = new ReentrantLock();
+
+        private Duration retryPause = Duration.ZERO;
+        private @Nullable Cancellable retry;
+        private Duration waited = Duration.ZERO;
+        private boolean isDeleted;
+
+        /** Guards the next three fields. The apply thread takes this lock, so it is not the object that the application holds. */
+        private final Object monitor = new Object();
+        /** True from the start of a pass until the end of the rest that follows it. */
+        private boolean isBusy;
+        /** True if something has changed since the last pass began. */
+        private boolean isDue;
+        /** The reason why the last pass made no view. */
+        private @Nullable StorageException failure;
+
+        private volatile boolean isClosed;
+
+        Follower(String prefix, PrivateViews views, Source source) {
+            this.prefix = prefix;
+            this.views = views;
+            this.source = source;
+            this.loop = new ViewLoop<>(views, ViewFollowers.this::warn);
+        }
+
+        void wake() {
+            Scheduler rests = timer;
+            if (rests == null) {
+                pass();
+                return;
+            }
+            synchronized (monitor) {
+                isDue = true;
+                if (isBusy) {
+                    return;
+                }
+                isBusy = true;
+            }
+            if (!tryExecute(() -> passAndRest(rests))) {
+                rests.schedule(RETRY.max(), this::rested);
+            }
+        }
+
+        private void passAndRest(Scheduler rests) {
+            synchronized (monitor) {
+                isDue = false;
+            }
+            long begun = rests.nanoTime();
+            try {
+                pass();
+            } finally {
+                rests.schedule(MIN_REST.plusNanos(REST_FACTOR * (rests.nanoTime() - begun)), this::rested);
+            }
+        }
+
+        private void rested() {
+            synchronized (monitor) {
+                isBusy = false;
+                if (!isDue) {
+                    return;
+                }
+            }
+            wake();
+        }
+
+        /** Makes a view if one is due. After the close of this follower or of the node, it only deletes views. */
+        void pass() {
+            boolean isNew = false;
+            passing.lock();
+            try {
+                if (retry != null) {
+                    retry.cancel();
+                }
+                if (isClosed || isNodeClosed) {
+                    cleanUp();
+                } else {
+                    isNew = refresh();
+                }
+            } finally {
+                passing.unlock();
+            }
+            synchronized (monitor) {
+                monitor.notifyAll();
+            }
+            if (isNew) {
+                callbacks.forEach(Callback::request);
+            }
+        }
+
+        private boolean refresh() {
+            try {
+                boolean isNew = loop.pass(source) != null;
+                // A view that had to wait has the log index of an earlier pass, and lacks the changes since.
+                retry = retryPause.isZero() || timer == null ? null : timer.schedule(Duration.ZERO, this::wake);
+                retryPause = Duration.ZERO;
+                waited = Duration.ZERO;
+                setFailure(null);
+                return isNew;
+            } catch (StorageException e) {
+                failed(e);
+            } catch (IOException | RuntimeException e) {
+                source.release();
+                failed(new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
+            }
+            return false;
+        }
+
+        private void failed(StorageException why) {
+            setFailure(why);
+            waited = waited.plus(retryPause);
+            if (why.kind() != StorageException.Kind.BUSY || waited.compareTo(QUIET_WAIT) >= 0) {
+                log.failure(LOG, "no new view of '{}' was made; will retry. {}", prefix, why.getMessage());
+            }
+            retryPause = RETRY.after(retryPause);
+            retry = timer == null ? null : timer.schedule(retryPause, this::wake);
+        }
+
+        private void setFailure(@Nullable StorageException why) {
+            synchronized (monitor) {
+                failure = why;
+            }
+        }
+
+        private void cleanUp() {
+            if (isDeleted) {
+                return;
+            }
+            source.release();
+            if (isClosed && loop.retire()) {
+                isDeleted = true;
+                views.delete(ViewFollowers.this::warn);
+                return;
+            }
+            try {
+                loop.deleteUnused();
+            } catch (IOException e) {
+                log.failure(LOG, "cannot delete the old views in {}", views, e);
+            }
+        }
+
+        @Override
+        public Lease acquire(Duration timeout) throws StorageException, InterruptedException {
+            synchronized (monitor) {
+                return awaitLease(timeout);
+            }
+        }
+
+        private Lease awaitLease(Duration timeout) throws StorageException, InterruptedException {
+            long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
+            long begun = System.nanoTime();
+            while (true) {
+                if (isClosed) {
+                    throw new IllegalStateException("The views of '" + prefix + "' were closed");
+                }
+                Made<View> newest = loop.current();
+                // An empty view needs no links, so it succeeds on a file system where no other view ever will.
+                if (failure != null
+                        && failure.kind() == StorageException.Kind.NO_LINKS
+                        && newest != null
+                        && newest.view().files().isEmpty()) {
+                    throw new StorageException(failure.kind(), String.valueOf(failure.getMessage()), failure);
+                }
+                Made<View> view = loop.acquire();
+                if (view != null) {
+                    return new ViewLease(view);
+                }
+                String none = "There is no view of '" + prefix + "' yet";
+                if (isNodeClosed) {
+                    throw new StorageException(none + ", and the node was closed");
+                }
+                long left = nanos - (System.nanoTime() - begun);
+                if (failure != null && (left <= 0 || failure.kind() != StorageException.Kind.BUSY)) {
+                    throw new StorageException(failure.kind(), none + ". " + failure.getMessage(), failure);
+                }
+                if (left <= 0) {
+                    throw new StorageException(StorageException.Kind.BUSY, none + ": try again later");
+                }
+                TimeUnit.NANOSECONDS.timedWait(monitor, left);
+            }
+        }
+
+        @Override
+        public void onNewView(Runnable callback) {
+            Callback added = new Callback(Objects.requireNonNull(callback, "callback"));
+            callbacks.add(added);
+            added.request();
+        }
+
+        @Override
+        public void close() {
+            isClosed = true;
+            followers.remove(this);
+            pass();
+        }
+
+        private final class ViewLease implements Lease {
+            private final Made<View> made;
+            private final AtomicBoolean isReleased = new AtomicBoolean();
+
+            ViewLease(Made<View> made) {
+                this.made = made;
+            }
+
+            @Override
+            public Path directory() {
+                return made.directory();
+            }
+
+            @Override
+            public View view() {
+                return made.view();
+            }
+
+            @Override
+            public void close() {
+                if (isReleased.getAndSet(true) || !loop.release(made)) {
+                    return;
+                }
+                if (isClosed || isNodeClosed) {
+                    pass(); // the timer may have ended
+                } else {
+                    wake();
+                }
+            }
+        }
+
+        /** Runs one callback of the application until it has been told of the newest view. */
+        private final class Callback {
+            private final Runnable application;
+            private @Nullable Path told;
+            private boolean isRunning;
+
+            Callback(Runnable application) {
+                this.application = application;
+            }
+
+            void request() {
+                synchronized (this) {
+                    if (isRunning) {
+                        return;
+                    }
+                    isRunning = true;
+                }
+                if (!tryExecute(this::run)) {
+                    synchronized (this) {
+                        isRunning = false;
+                    }
+                }
+            }
+
+            private void run() {
+                while (takeNewView()) {
+                    try {
+                        application.run();
+                    } catch (Throwable e) { // also errors, for example of class loading
+                        log.error(LOG, "the application's callback for a new view of '{}' failed", prefix, e);
+                    }
+                }
+            }
+
+            private synchronized boolean takeNewView() {
+                Made<View> newest = isClosed ? null : loop.current();
+                Path directory = newest == null ? null : newest.directory();
+                isRunning = directory != null && !directory.equals(told);
+                told = directory;
+                return isRunning;
+            }
+        }
+    }
+}

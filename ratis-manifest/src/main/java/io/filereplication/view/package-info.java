@@ -1,0 +1,9 @@
+/**
+ * Views: directories of hard links that show the files of a prefix at one log index. Not for programs.
+ *
+ * <p>{@link io.filereplication.view.PendingView} makes one view, and {@link io.filereplication.view.ViewFollowers} replaces it after each change.
+ */
+@NullMarked
+package io.filereplication.view;
+
+import org.jspecify.annotations.NullMarked;

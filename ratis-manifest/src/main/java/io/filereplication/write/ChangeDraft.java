@@ -1,0 +1,264 @@
+package io.filereplication.write;
+
+import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.manifest.Change;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.Outcome;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+
+/** The operations of a {@link FileChange} before its commit, without the bytes. Has the rules that all implementations share. Not for programs. Not thread-safe. */
+public final class ChangeDraft {
+    /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
+    static final long NO_ROUND = 0;
+
+    /** An error message names at most this many conflicts. */
+    private static final int NAMED_CONFLICTS = 10;
+
+    private final Map<FilePath, Put> puts = new LinkedHashMap<>();
+    private final Set<FilePath> deletes = new LinkedHashSet<>();
+    /** The sources of moves. Each is deleted, unless the change gives its path another file. */
+    private final Set<FilePath> moved = new LinkedHashSet<>();
+
+    /** The targets of moves and restores, whose files keep an earlier creation time. */
+    private final Set<FilePath> older = new HashSet<>();
+
+    private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
+    private ByteString application = ByteString.EMPTY;
+    /** True after a commit or a close. */
+    private boolean ended;
+
+    private record Put(Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {}
+
+    /** Throws unless the change can still put {@code path}. Call this before the bytes are copied. */
+    public void requireNew(FilePath path) {
+        Objects.requireNonNull(path, "path");
+        requireOpen();
+        if (puts.containsKey(path) || deletes.contains(path)) {
+            throw twice(path);
+        }
+    }
+
+    /** Throws unless the change can still move {@code source}. */
+    public void requireMovable(FileEntry source) {
+        if (moved.contains(source.path()) || deletes.contains(source.path())) {
+            throw twice(source.path());
+        }
+    }
+
+    /** Throws unless the change can still put {@code target} from these parts. */
+    public void requireParts(FilePath target, List<FileEntry> parts) {
+        requireNew(target);
+        if (parts.size() > FileChange.MAX_PARTS) {
+            throw new IllegalArgumentException(target + " has " + parts.size() + " parts, but at most "
+                    + FileChange.MAX_PARTS + " are allowed: use larger parts");
+        }
+    }
+
+    private static IllegalArgumentException twice(FilePath path) {
+        return new IllegalArgumentException("A change names " + path + " twice");
+    }
+
+    private void requireOpen() {
+        if (ended) {
+            throw new IllegalStateException("The change was committed or closed");
+        }
+    }
+
+    public void put(FilePath path, Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {
+        puts.put(path, new Put(sha256, sizeBytes, createdAt, Objects.requireNonNull(attributes, "attributes")));
+    }
+
+    public void copy(FileEntry source, FilePath target, Instant createdAt, Attributes attributes) {
+        put(target, source.sha256(), source.sizeBytes(), createdAt, attributes);
+        if (target.equals(source.path())) {
+            // Otherwise a change of the attributes would undo a concurrent put.
+            expected.putIfAbsent(target, Change.Expected.version(source.lsn()));
+        }
+    }
+
+    /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
+    public void restore(FileEntry source, FilePath target) {
+        put(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
+        older.add(target);
+    }
+
+    public void move(FileEntry source, FilePath target) {
+        restore(source, target);
+        moved.add(source.path());
+        expect(source.path(), source);
+    }
+
+    public void attributes(FilePath path, Attributes attributes) {
+        requireOpen();
+        Put put = puts.get(path);
+        if (put == null) {
+            throw new IllegalArgumentException("The change does not put " + path
+                    + ": to change the attributes of a registered file, copy the file onto itself");
+        }
+        put(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes);
+    }
+
+    public void delete(FilePath path) {
+        requireNew(path);
+        if (moved.contains(path)) {
+            throw twice(path);
+        }
+        deletes.add(path);
+    }
+
+    public void expect(FilePath path, @Nullable FileEntry present) {
+        expected.put(path, present == null ? Change.Expected.ABSENT : Change.Expected.version(present.lsn()));
+    }
+
+    public void attach(byte[] bytes) {
+        application = ByteString.copyFrom(bytes);
+    }
+
+    public static void requireCopies(int least) {
+        if (least < 1) {
+            throw new IllegalArgumentException("A file cannot have " + least + " copies: ask for at least 1");
+        }
+    }
+
+    /** The failure of a restore from a copy with the digest {@code found}. */
+    public static StorageException otherContent(FileEntry entry, Sha256 found) {
+        return new StorageException(
+                StorageException.Kind.CHANGED,
+                "The copy of " + entry.path() + " has the SHA-256 " + found + ", not " + entry.sha256());
+    }
+
+    /** The failure of a copy whose source is no longer registered and whose bytes are gone. */
+    public static ChangeRefusedException gone(FileEntry source, @Nullable FileEntry present) {
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.CONFLICT,
+                source.version() + " was deleted or replaced, and this node does not keep its bytes",
+                present == null ? Map.of() : Map.of(present.path(), present));
+    }
+
+    /** Ends the draft and returns its change, with {@link #NO_ROUND}. The draft stays open if the change is invalid. */
+    public Change commit(Manifest manifest, Instant now) {
+        requireOpen();
+        Set<FilePath> deleted = deleted();
+        for (FilePath path : expected.keySet()) {
+            if (!puts.containsKey(path) && !deleted.contains(path)) {
+                throw new IllegalArgumentException(
+                        "The change has an expectation for " + path + ", but neither puts nor deletes it");
+            }
+        }
+        boolean isServed = !puts.isEmpty() && S3Files.isServed(manifest);
+        Change change = new Change(
+                NO_ROUND,
+                deleted.stream()
+                        .map(path -> new Change.Delete(path, expected.get(path)))
+                        .toList(),
+                puts.entrySet().stream()
+                        .map(put -> new Change.Put(
+                                put.getKey(),
+                                put.getValue().sha256(),
+                                put.getValue().sizeBytes(),
+                                put.getValue().createdAt(),
+                                put.getValue().attributes(),
+                                expected.get(put.getKey())))
+                        .map(put -> respectingS3(put, manifest.get(put.path()), isServed, now))
+                        .toList(),
+                application);
+        ended = true;
+        return change;
+    }
+
+    private Change.Put respectingS3(Change.Put put, @Nullable FileEntry present, boolean isServed, Instant now) {
+        Attributes attributes;
+        if (present != null && present.hasContent(put.sha256(), put.sizeBytes())) {
+            attributes = S3Files.keep(present, put.attributes());
+        } else if (isServed) {
+            attributes = S3Files.dated(put, present, older.contains(put.path()) ? now : null);
+        } else {
+            return put;
+        }
+        return new Change.Put(put.path(), put.sha256(), put.sizeBytes(), put.createdAt(), attributes, put.expected());
+    }
+
+    /** The paths that lose their file and get no other. */
+    private Set<FilePath> deleted() {
+        Set<FilePath> deleted = new LinkedHashSet<>(deletes);
+        moved.stream().filter(path -> !puts.containsKey(path)).forEach(deleted::add);
+        return deleted;
+    }
+
+    /** The failure of this change after {@code manifest} has rejected it. {@code present} has the entries of its paths. */
+    public ChangeRefusedException rejection(Outcome outcome, Map<FilePath, FileEntry> present, Manifest manifest) {
+        if (outcome == Outcome.INVALID) {
+            return new ChangeRefusedException(
+                    ChangeRefusedException.Reason.INVALID, "The change breaks a rule of the manifest", Map.of());
+        }
+        List<String> reasons = new ArrayList<>();
+        expected.forEach((path, wanted) -> {
+            FileEntry now = present.get(path);
+            boolean isAsExpected =
+                    now == null ? wanted.version() == null : now.lsn().equals(wanted.version());
+            if (!isAsExpected) {
+                reasons.add(now == null ? path + " is not registered any more" : path + " is registered as " + now);
+            }
+        });
+        if (reasons.isEmpty()) {
+            Set<FilePath> deleted = deleted();
+            puts.keySet().forEach(path -> addInTheWay(path, deleted, manifest, reasons));
+        }
+        if (reasons.isEmpty()) {
+            reasons.add("a registered file changed at the same time");
+        }
+        int more = reasons.size() - NAMED_CONFLICTS;
+        String why = reasons.stream().limit(NAMED_CONFLICTS).collect(Collectors.joining("; "))
+                + (more > 0 ? "; and " + more + " others" : "");
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.CONFLICT, "The change conflicts with registered files: " + why, present);
+    }
+
+    /** Adds the reason why {@code path} cannot be a file: a parent is a file, or {@code path} is a directory. */
+    private void addInTheWay(FilePath path, Set<FilePath> deleted, Manifest manifest, List<String> reasons) {
+        for (FilePath above = path.parent(); above != null; above = above.parent()) {
+            boolean staysFile = manifest.get(above) != null && !deleted.contains(above);
+            if (staysFile || puts.containsKey(above)) {
+                reasons.add(above + " is a file, so " + path + " cannot be below it");
+            }
+        }
+        manifest.page(path + "/", null, deleted.size() + 1).stream()
+                .filter(below -> !deleted.contains(below.path()))
+                .findFirst()
+                .ifPresent(below -> reasons.add(path + " is a directory that contains " + below.path()));
+    }
+
+    /** Ends the draft. Returns false if it had ended before. */
+    public boolean close() {
+        boolean wasOpen = !ended;
+        ended = true;
+        return wasOpen;
+    }
+
+    @Override
+    public String toString() {
+        Set<FilePath> deleted = deleted();
+        Set<FilePath> first = puts.isEmpty() ? deleted : puts.keySet();
+        int others = puts.size() + deleted.size() - 1;
+        return others < 0
+                ? "an empty change"
+                : first.iterator().next() + (others == 0 ? "" : " and " + others + " others");
+    }
+}

@@ -1,0 +1,90 @@
+package io.filereplication.write;
+
+import io.filereplication.NodeId;
+import io.filereplication.fetch.Forwarder;
+import io.filereplication.fetch.WriteQuorum;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.pull.Puller;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
+import java.time.InstantSource;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+
+/**
+ * The parts of one group on this node that the calls of the API work with. Not for programs.
+ *
+ * @param self this node, the origin of the files that are put here
+ * @param manifest this node's copy of the manifest
+ * @param files this node's disk
+ * @param puller publishes registered files
+ * @param writer writes changes into the log
+ * @param writeQuorum replicates new files to a quorum before the commit
+ * @param forwarder lets the voters prefetch a put while its client sends it
+ * @param health records the successes and failures of puts
+ * @param copies default number of voters that hold a file before it is registered; 0: a majority
+ * @param scheduler its workers copy and hash files, and do nothing else
+ * @param application runs the application's callbacks on our futures. Callbacks may block. Never rejects a task
+ * @param clock provides the creation time of files
+ */
+public record LocalNode(
+        NodeId self,
+        Manifest manifest,
+        LocalFiles files,
+        Puller puller,
+        Writer writer,
+        WriteQuorum writeQuorum,
+        Forwarder forwarder,
+        WriteHealth health,
+        int copies,
+        Scheduler scheduler,
+        Executor application,
+        InstantSource clock) {
+    /** Workers that copy and hash the files that are put here. They may block until the writer's queue has capacity. */
+    public static final int WORKERS = 4;
+    /** Workers of the {@link Combiner}. */
+    public static final int BATCH_WORKERS = 2;
+
+    public LocalNode {
+        Objects.requireNonNull(self, "self");
+        Objects.requireNonNull(manifest, "manifest");
+        Objects.requireNonNull(files, "files");
+        Objects.requireNonNull(puller, "puller");
+        Objects.requireNonNull(writer, "writer");
+        Objects.requireNonNull(writeQuorum, "writeQuorum");
+        Objects.requireNonNull(scheduler, "scheduler");
+        Objects.requireNonNull(application, "application");
+        Objects.requireNonNull(clock, "clock");
+    }
+
+    /**
+     * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the plugin's own workers. If
+     * the application completes the returned future, {@code ours} is cancelled.
+     */
+    public <T> CompletableFuture<T> handOver(CompletableFuture<T> ours) {
+        CompletableFuture<T> theirs = new CompletableFuture<>();
+        var unused = ours.whenComplete((value, failure) -> {
+            if (!theirs.isDone()) {
+                application.execute(() -> {
+                    if (failure == null) {
+                        theirs.complete(value);
+                    } else {
+                        theirs.completeExceptionally(failure);
+                    }
+                });
+            }
+        });
+        var unusedToo = theirs.whenComplete((value, failure) -> ours.cancel(false));
+        return theirs;
+    }
+
+    /** Throws {@link IllegalStateException} on the thread that applies the log. A call that waits for a log entry would wait for itself there. */
+    public void checkMayBlock() {
+        if (manifest.isAnnouncing()) {
+            throw new IllegalStateException(
+                    "This blocking call would never return: a listener or a filter made it on the thread that applies the log."
+                            + " Use the asynchronous method, or another thread");
+        }
+    }
+}

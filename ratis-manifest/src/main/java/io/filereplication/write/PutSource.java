@@ -1,0 +1,41 @@
+package io.filereplication.write;
+
+import io.filereplication.FilePath;
+import io.filereplication.StorageException;
+import java.io.IOException;
+import java.nio.channels.ReadableByteChannel;
+import java.nio.channels.SeekableByteChannel;
+import java.nio.file.Path;
+
+/**
+ * The bytes of a put, and the check that no other program changed them while they were read. Not for programs.
+ *
+ * @param sizeHint 0 if the size is unknown
+ */
+public record PutSource(ReadableByteChannel channel, long sizeHint, Check check) {
+    /** Throws if the source has changed since the first of the {@code copied} bytes was read. */
+    @FunctionalInterface
+    public interface Check {
+        void requireUnchanged(long copied) throws IOException, StorageException;
+    }
+
+    /** The file at {@code source}, which {@code opened} reads from its start. */
+    public static PutSource of(Path source, SeekableByteChannel opened) throws IOException {
+        SourceFile file = SourceFile.stat(source);
+        return new PutSource(opened, opened.size(), file::requireUnchanged);
+    }
+
+    /** The rest of {@code channel}, as the content of {@code path}. */
+    public static PutSource of(FilePath path, ReadableByteChannel channel) throws IOException {
+        if (!(channel instanceof SeekableByteChannel file) || file.size() == 0) {
+            return new PutSource(channel, 0, copied -> {});
+        }
+        long size = file.size();
+        long rest = Math.max(0, size - file.position());
+        return new PutSource(channel, rest, copied -> {
+            if (copied != rest || file.size() != size) {
+                throw SourceFile.changed("The source of " + path, rest, copied);
+            }
+        });
+    }
+}

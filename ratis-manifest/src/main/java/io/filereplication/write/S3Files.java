@@ -1,0 +1,127 @@
+package io.filereplication.write;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.disk.Names;
+import io.filereplication.manifest.Change;
+import io.filereplication.manifest.Manifest;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The rules by which every change and every command respects the data of the S3 endpoint. Not for programs.
+ *
+ * <p>The package {@code s3} defines the formats, in {@code Metadata} and {@code ObjectName}. The rules are here because they also hold on
+ * nodes without an endpoint.
+ */
+public final class S3Files {
+    private static final String MARKERS = Names.S3_MARKERS;
+    private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
+    private static final Pattern DESCRIPTION = Pattern.compile("s3\\.(etag|z?\\d+)");
+    private static final String TIME = "s3.time";
+
+    private S3Files() {}
+
+    /** Returns the path of the marker of a folder such as {@code sales/2026/}. The paths of its subfolders' markers begin with it. */
+    public static String marker(String folder) {
+        return MARKERS + folder.replace("/", "/_");
+    }
+
+    /** Returns true if {@code path} stands for a bucket or a folder. */
+    public static boolean isMarker(FilePath path) {
+        return path.startsWith(MARKERS);
+    }
+
+    /** The reverse of {@link #marker}. */
+    public static String folder(FilePath marker) {
+        return marker.value().substring(MARKERS.length()).replace("/_", "/");
+    }
+
+    /** Returns true if a put of the same bytes with {@code given} would change no attribute of {@code present}, except its time. */
+    public static boolean hasAttributes(FileEntry present, Attributes given) {
+        Attributes registered = present.attributes();
+        if (registered.equals(given)) {
+            return true;
+        }
+        Map<String, String> after = merged(registered, given);
+        Map<String, String> before = new HashMap<>(registered.asMap());
+        after.remove(TIME);
+        before.remove(TIME);
+        return after.equals(before);
+    }
+
+    /**
+     * Returns the attributes that {@code present} has after a put of the same bytes with {@code given}.
+     *
+     * @throws IllegalArgumentException if both kinds of attributes do not fit together
+     */
+    public static Attributes keep(FileEntry present, Attributes given) {
+        try {
+            return Attributes.of(merged(present.attributes(), given));
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(
+                    "The attributes of " + present.path() + " do not fit beside its S3 metadata (" + e.getMessage()
+                            + "): give fewer attributes, or delete the file first",
+                    e);
+        }
+    }
+
+    private static Map<String, String> merged(Attributes registered, Attributes given) {
+        Map<String, String> all = new HashMap<>(given.asMap());
+        if (all.keySet().stream().noneMatch(DESCRIPTION.asMatchPredicate())) {
+            registered.asMap().forEach((key, value) -> {
+                if (DESCRIPTION.matcher(key).matches()) {
+                    all.put(key, value);
+                }
+            });
+        }
+        if (time(registered) > time(given)) {
+            all.put(TIME, Long.toString(time(registered)));
+        }
+        return all;
+    }
+
+    /** Returns true if S3 clients use the group. Files of other groups never get a time, so their programs see no new attribute. */
+    static boolean isServed(Manifest manifest) {
+        return manifest.get(SERVED) != null || !manifest.page(MARKERS, null, 1).isEmpty();
+    }
+
+    /**
+     * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the old content. The time
+     * is an attribute, because a second time in each entry would need a new log format.
+     *
+     * @param present the entry with other content that {@code put} replaces
+     * @param arrival the time of a move or a restore. Such a file is older than files that its path may have had before
+     */
+    static Attributes dated(Change.Put put, @Nullable FileEntry present, @Nullable Instant arrival) {
+        long earliest = Math.max(
+                arrival == null ? 0 : arrival.toEpochMilli(),
+                present == null ? 0 : lastModified(present.createdAt(), present.attributes()));
+        if (lastModified(put.createdAt(), put.attributes()) / 1_000 >= earliest / 1_000
+                || put.path().parent() == null
+                || put.path().value().startsWith(".")) {
+            return put.attributes();
+        }
+        Map<String, String> all = new HashMap<>(put.attributes().asMap());
+        all.put(TIME, Long.toString(earliest));
+        try {
+            return Attributes.of(all);
+        } catch (IllegalArgumentException e) {
+            // A file with the maximum of attributes must stay movable and restorable.
+            return put.attributes();
+        }
+    }
+
+    private static long lastModified(Instant createdAt, Attributes attributes) {
+        return Math.max(createdAt.toEpochMilli(), time(attributes));
+    }
+
+    private static long time(Attributes attributes) {
+        String text = attributes.asMap().get(TIME);
+        return text != null && text.matches("\\d{1,13}") ? Long.parseLong(text) : 0;
+    }
+}

@@ -1,0 +1,199 @@
+package io.filereplication.write;
+
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication.TreeResult;
+import io.filereplication.InvalidFilePathException;
+import io.filereplication.ManifestView;
+import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
+import io.filereplication.store.LocalFiles;
+import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.time.Scheduler;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file succeeds or
+ * fails independently. Thread-safe.
+ *
+ * <p>Each file is a change of its own. In one large change, a bad file would fail the others, all nodes would wait for the last file, and
+ * programs would get all files in one event.
+ */
+final class TreeRegistration implements LocalFiles.Found {
+    /** Maximum number of files in a batch. */
+    static final int BATCH_FILES = 1_000;
+    /** A batch ends with the file that reaches this size. After an interruption, an unfinished batch is hashed again. */
+    static final long BATCH_BYTES = 64L << 20;
+    /** Number of batches in progress. While some are registered, others are hashed. One worker stays free for other changes. */
+    private static final int AT_ONCE = LocalNode.WORKERS - 1;
+
+    private static final int REPORTED_FAILURES = 100;
+
+    private final Scheduler scheduler;
+    private final ManifestView manifest;
+    private final Registry registry;
+    private final CompletableFuture<TreeResult> done = new CompletableFuture<>();
+
+    // Guarded by this.
+    private final Deque<List<FilePath>> batches = new ArrayDeque<>();
+    private final Map<FilePath, Throwable> failures = new LinkedHashMap<>();
+    private List<FilePath> last = new ArrayList<>();
+    private long lastBytes;
+    private int running;
+    private long registered;
+    private long skipped;
+    private long failed;
+
+    /** Registers files. */
+    @FunctionalInterface
+    interface Registry {
+        /** Blocks while it hashes the files. Returns a future for each file, in order. */
+        List<CompletableFuture<FileEntry>> register(List<FilePath> paths);
+    }
+
+    TreeRegistration(Scheduler scheduler, ManifestView manifest, Registry registry) {
+        this.scheduler = scheduler;
+        this.manifest = manifest;
+        this.registry = registry;
+    }
+
+    /** Completes when each file was registered, was skipped or has failed. */
+    CompletableFuture<TreeResult> done() {
+        return done;
+    }
+
+    /** Adds a file before {@link #begin}. */
+    @Override
+    public synchronized void file(FilePath path, long sizeBytes) {
+        last.add(path);
+        lastBytes += sizeBytes;
+        if (last.size() >= BATCH_FILES || lastBytes >= BATCH_BYTES) {
+            endBatch();
+        }
+    }
+
+    /** Counts a misnamed file or an unreadable directory as failed. */
+    @Override
+    public synchronized void other(Unregistrable object) {
+        if (!object.isFile()) {
+            return;
+        }
+        try {
+            fail(
+                    FilePath.of(object.name()),
+                    new StorageException(StorageException.Kind.IN_THE_WAY, "it " + object.reason()));
+        } catch (InvalidFilePathException e) {
+            failed++;
+        }
+    }
+
+    private void endBatch() {
+        batches.add(last);
+        last = new ArrayList<>();
+        lastBytes = 0;
+    }
+
+    void begin() {
+        synchronized (this) {
+            endBatch();
+            running = AT_ONCE;
+        }
+        for (int i = 0; i < AT_ONCE; i++) {
+            scheduler.executeSoon(this::next);
+        }
+    }
+
+    /** Starts the next batch. Each batch runs as its own task on a worker, so the stack stays flat. */
+    private void next() {
+        List<FilePath> batch = take();
+        if (batch.isEmpty()) {
+            end();
+            return;
+        }
+        List<CompletableFuture<FileEntry>> files;
+        try {
+            files = registry.register(batch);
+        } catch (RuntimeException e) {
+            done.completeExceptionally(e);
+            throw e;
+        }
+        var unused = CompletableFuture.allOf(files.toArray(CompletableFuture[]::new))
+                .whenComplete((all, failure) -> scheduler.executeSoon(conclude(batch, files) ? this::next : this::end));
+    }
+
+    /** Returns the next files that are not registered yet. Empty if there are none. */
+    private synchronized List<FilePath> take() {
+        List<FilePath> batch = List.of();
+        while (batch.isEmpty() && !batches.isEmpty() && !done.isDone()) {
+            List<FilePath> all = batches.remove();
+            batch = all.stream().filter(path -> manifest.get(path) == null).toList();
+            skipped += all.size() - batch.size();
+        }
+        return batch;
+    }
+
+    private void end() {
+        TreeResult summary;
+        synchronized (this) {
+            if (running == 1 && !batches.isEmpty() && !done.isDone()) {
+                // Another batch has requeued files after this one found the queue empty.
+                scheduler.executeSoon(this::next);
+                return;
+            }
+            running--;
+            if (running > 0) {
+                return;
+            }
+            summary = new TreeResult(registered, skipped, failed, failures);
+        }
+        done.complete(summary);
+    }
+
+    /**
+     * Counts the results of a batch. If this node allows no more puts at the moment, the other files wait for the next batch.
+     *
+     * @return false if no file could begin, because other batches have used up the limit of puts
+     */
+    private synchronized boolean conclude(List<FilePath> batch, List<CompletableFuture<FileEntry>> files) {
+        Map<FilePath, Throwable> rejected = new LinkedHashMap<>();
+        for (int i = 0; i < batch.size(); i++) {
+            FilePath path = batch.get(i);
+            Throwable failure = files.get(i).handle((entry, why) -> why).join();
+            Throwable cause = failure == null ? null : Reasons.unwrap(failure);
+            if (cause == null) {
+                registered++;
+            } else if (cause instanceof ChangeRefusedException conflict
+                    && conflict.reason() == ChangeRefusedException.Reason.CONFLICT
+                    && conflict.present().containsKey(path)) {
+                skipped++;
+            } else if (cause instanceof StorageException busy && busy.kind() == StorageException.Kind.BUSY) {
+                rejected.put(path, cause);
+            } else {
+                fail(path, cause);
+            }
+        }
+        boolean hasPlaces = rejected.size() < batch.size();
+        if (!hasPlaces && running == 1) {
+            rejected.forEach(this::fail);
+            return true;
+        }
+        if (!rejected.isEmpty()) {
+            batches.addFirst(List.copyOf(rejected.keySet()));
+        }
+        return hasPlaces;
+    }
+
+    private void fail(FilePath path, Throwable why) {
+        failed++;
+        if (failures.size() < REPORTED_FAILURES) {
+            failures.put(path, why);
+        }
+    }
+}

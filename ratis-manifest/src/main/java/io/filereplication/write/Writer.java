@@ -1,0 +1,731 @@
+package io.filereplication.write;
+
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Lsn;
+import io.filereplication.NodeId;
+import io.filereplication.OutcomeUnknownException;
+import io.filereplication.log.NodeLog;
+import io.filereplication.manifest.Change;
+import io.filereplication.manifest.LogEntries;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.ManifestStoppedException;
+import io.filereplication.manifest.Outcome;
+import io.filereplication.manifest.Session;
+import io.filereplication.metrics.ClientNumbers;
+import io.filereplication.metrics.DurationHistogram;
+import io.filereplication.time.Backoff;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.Scheduler.Cancellable;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.LongAdder;
+import org.apache.ratis.protocol.exceptions.StateMachineException;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers. Not for programs.
+ *
+ * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted meanwhile share the
+ * next entry, and so do the changes that the {@link Combiner} defers. The writer sends the same bytes again until this node's own
+ * manifest shows the result. A caller that has a response therefore reads its own write on this node.
+ *
+ * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers. {@link #submit}
+ * blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class the queue.
+ */
+@SuppressWarnings("ReferenceEquality") // Compares log entries by identity.
+public final class Writer implements AutoCloseable {
+    /** One worker sends log entries. The others complete the futures. None waits for the queue. */
+    public static final int WORKERS = 3;
+
+    private static final Logger LOG = LoggerFactory.getLogger(Writer.class);
+    /** Changes share a log entry up to this many operations or bytes. A single change may have more. */
+    private static final int SHARED_OPERATIONS = 2_000;
+
+    private static final int SHARED_BYTES = 1 << 20;
+    /** Pause before an entry is sent again: after a failure, or after the log accepted an entry that is not applied here yet. */
+    private static final Duration AFTER_FAILURE = Duration.ofMillis(50);
+
+    private static final Duration AFTER_SUCCESS = Duration.ofSeconds(1);
+    private static final Duration MAX_PAUSE = Duration.ofSeconds(5);
+
+    private final NodeId self;
+    private final Manifest manifest;
+    private final Log log;
+    private final Scheduler scheduler;
+    private final WriterSettings settings;
+    private final NodeLog messages;
+    private final CompletableFuture<Void> opened = new CompletableFuture<>();
+    private final CompletableFuture<Void> replaced = new CompletableFuture<>();
+    private final LongAdder proposals = new LongAdder();
+    private final LongAdder failures = new LongAdder();
+    private final DurationHistogram latency = new DurationHistogram();
+
+    // Guarded by this object. The lock is never held across I/O or a callback.
+    private final WriterSession session;
+    private final Deque<Call> waiting = new ArrayDeque<>();
+    /** Tasks that complete futures. The queue lets {@link #close} find the tasks that no worker has taken yet. */
+    private final Deque<Runnable> results = new ArrayDeque<>();
+
+    /** False while all waiting calls are deferred. */
+    private boolean isDue;
+
+    private List<Call> inFlight = List.of();
+    /** True while a worker sends or is about to send. */
+    private boolean sending;
+    /** The worker that waits for the leader's reply, or null. */
+    private @Nullable Thread sender;
+    /** The entry that will be sent again after {@link #pause}, or null. */
+    private @Nullable ByteString sent;
+
+    private Duration pause = Duration.ZERO;
+    private Cancellable nextTurn = () -> {};
+    private int operations;
+    private long bytes;
+    private @Nullable String rejection;
+    /** The time when the entry in flight was made. */
+    private long inFlightSinceNanos;
+
+    private boolean started;
+    private boolean closed;
+    private boolean expiring;
+
+    /** Appends entries to the Raft log. */
+    @FunctionalInterface
+    public interface Log {
+        /**
+         * Sends {@code entry} to the leader, and blocks until the entry is applied there. After an exception, the entry may still
+         * be applied, now or later.
+         *
+         * @return the manifest's reply
+         */
+        ByteString propose(ByteString entry) throws IOException;
+    }
+
+    /** Creates a writer for the node {@code self}. {@code manifest} is this node's copy. Writes nothing before {@link #start}. */
+    public Writer(NodeId self, UUID process, Manifest manifest, Log log, Scheduler scheduler, WriterSettings settings) {
+        this.self = self;
+        this.manifest = manifest;
+        this.log = log;
+        this.scheduler = scheduler;
+        this.settings = settings;
+        this.messages = NodeLog.of(self, manifest.group(), scheduler);
+        this.session = new WriterSession(self, process);
+    }
+
+    /** Opens the session. Call this after the manifest has loaded its snapshot. Idempotent. */
+    public void start() {
+        synchronized (this) {
+            if (started || closed) {
+                return;
+            }
+            started = true;
+        }
+        manifest.watchSession(self, this::reload);
+        reload();
+    }
+
+    /**
+     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows everything that was
+     * committed before this process began. Log entries of earlier processes of this node can no longer take effect.
+     */
+    public CompletableFuture<Void> opened() {
+        return opened;
+    }
+
+    /** Completes when a newer process of this node has opened a session. This process must then stop and touch no file. */
+    public CompletableFuture<Void> replaced() {
+        return replaced;
+    }
+
+    /**
+     * The newest log format that the previous process of this node understood, or 0 if there was none. Call this only after
+     * {@link #opened()} has completed.
+     */
+    public synchronized int replacedFormat() {
+        return session.replacedFormat();
+    }
+
+    /**
+     * Submits one change. Blocks while the queue is full.
+     *
+     * @return a call whose {@link Pending#response()} completes within the timeout
+     */
+    public Pending submit(Change change) {
+        return submit(change, false);
+    }
+
+    /** A deferred change takes its place in the queue, but is sent only with a later call that is not deferred, or after {@link #flush}. */
+    Pending submit(Change change, boolean isDeferred) {
+        LogEntries.Encoded encoded = LogEntries.encode(change);
+        if (encoded.bytes() > settings.maxEntryBytes()) {
+            return Pending.rejected(tooLarge(encoded, settings));
+        }
+        int enabled = manifest.enabledFormat();
+        if (encoded.format() > enabled) {
+            return Pending.rejected(new ChangeRefusedException(
+                    ChangeRefusedException.Reason.INVALID,
+                    "The change needs log format " + encoded.format() + ", but the newest enabled format is " + enabled
+                            + ": upgrade every member, then enable the format",
+                    Map.of()));
+        }
+        return add(new Call(change, encoded, 0, 0), isDeferred);
+    }
+
+    /** Sends the deferred changes. Never blocks. */
+    synchronized void flush() {
+        isDue = !waiting.isEmpty();
+        wake();
+    }
+
+    public static ChangeRefusedException tooLarge(LogEntries.Encoded change, WriterSettings settings) {
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.INVALID,
+                "The change has " + change.bytes() + " bytes, but a log entry holds at most " + settings.maxEntryBytes()
+                        + ": split it",
+                Map.of());
+    }
+
+    /**
+     * Completes when this node has applied everything that was committed before this call: the writer sends an entry after the call, and
+     * waits until it is applied here. Never blocks. Readers use {@code ReadBarrier}, which usually needs no entry.
+     */
+    public CompletableFuture<Void> awaitCurrent() {
+        return add(new Call(null, null, 0, 0), false).response().thenApply(done -> null);
+    }
+
+    /** Ends {@code round}, if it is still the current round. */
+    public Pending endRound(long round) {
+        return add(new Call(null, null, round, 0), false);
+    }
+
+    /** Allows log entries of {@code format}. Nodes that do not know the format stop before this entry. */
+    public Pending enableFormat(int format) {
+        return add(new Call(null, null, 0, format), false);
+    }
+
+    /** A submitted call. */
+    public static final class Pending {
+        private final CompletableFuture<ChangeResult> response = new CompletableFuture<>();
+        private final CompletableFuture<ChangeResult> decided = new CompletableFuture<>();
+
+        private static Pending rejected(ChangeRefusedException why) {
+            Pending pending = new Pending();
+            pending.response.completeExceptionally(why);
+            pending.decided.completeExceptionally(why);
+            return pending;
+        }
+
+        /**
+         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no effect, and with
+         * {@link OutcomeUnknownException} if the outcome is not known yet.
+         */
+        public CompletableFuture<ChangeResult> response() {
+            return response;
+        }
+
+        /**
+         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this process ends first.
+         */
+        public CompletableFuture<ChangeResult> decided() {
+            return decided;
+        }
+    }
+
+    private static final class Call {
+        private final @Nullable Change change;
+        private final LogEntries.@Nullable Encoded encoded;
+        private final long endsRound;
+        private final int enablesFormat;
+        private final Pending pending = new Pending();
+        /** Set when the call enters the queue, so that the queue is sorted by deadline. */
+        private long deadline;
+
+        Call(@Nullable Change change, LogEntries.@Nullable Encoded encoded, long endsRound, int enablesFormat) {
+            this.change = change;
+            this.encoded = encoded;
+            this.endsRound = endsRound;
+            this.enablesFormat = enablesFormat;
+        }
+
+        int operations() {
+            return change == null ? 1 : change.deletes().size() + change.puts().size();
+        }
+
+        int bytes() {
+            return encoded == null ? 0 : encoded.bytes();
+        }
+
+        void reject(ChangeRefusedException why) {
+            pending.response.completeExceptionally(why);
+            pending.decided.completeExceptionally(why);
+        }
+
+        void unknown(String why) {
+            pending.response.completeExceptionally(new OutcomeUnknownException(
+                    why,
+                    pending.decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE)));
+        }
+
+        void decide(ChangeResult result) {
+            pending.response.complete(result);
+            pending.decided.complete(result);
+        }
+    }
+
+    private Pending add(Call call, boolean isDeferred) {
+        synchronized (this) {
+            boolean hasCapacity;
+            try {
+                hasCapacity = awaitCapacity(call);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return Pending.rejected(new ChangeRefusedException(
+                        ChangeRefusedException.Reason.NOT_SENT,
+                        "The caller was interrupted while it waited for space in the queue",
+                        Map.of()));
+            }
+            if (!hasCapacity) {
+                return Pending.rejected(new ChangeRefusedException(
+                        ChangeRefusedException.Reason.NOT_SENT,
+                        operations
+                                + " puts and deletes of this node already wait for the log. Check that the group has a leader",
+                        Map.of()));
+            }
+            if (closed || session.isReplaced()) {
+                return Pending.rejected(ended());
+            }
+            call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
+            isDue = !isDeferred || (isDue && !waiting.isEmpty());
+            waiting.add(call);
+            operations += call.operations();
+            bytes += call.bytes();
+            if (!expiring) {
+                expiring = true;
+                scheduler.schedule(settings.timeout(), this::expire);
+            }
+            wake();
+        }
+        return call.pending;
+    }
+
+    /** Blocks until the queue has capacity for {@code call}. Returns false after the timeout. */
+    private boolean awaitCapacity(Call call) throws InterruptedException {
+        if (closed || session.isReplaced() || hasCapacity(call)) {
+            return true;
+        }
+        flush();
+        if (call.change == null && call.endsRound == 0 && call.enablesFormat == 0) {
+            // A barrier must not block its caller, and must not fail only because puts have filled the queue.
+            return operations < 2L * settings.maxPendingOperations();
+        }
+        if (manifest.isAnnouncing()) {
+            // This is the apply thread. Only it can drain the queue, so waiting is useless.
+            return false;
+        }
+        long end = scheduler.nanoTime() + settings.timeout().toNanos();
+        Cancellable alarm = scheduler.schedule(settings.timeout(), () -> {
+            synchronized (this) {
+                notifyAll();
+            }
+        });
+        try {
+            while (!closed && !session.isReplaced() && !hasCapacity(call)) {
+                if (end - scheduler.nanoTime() <= 0) {
+                    return false;
+                }
+                wait();
+            }
+            return true;
+        } finally {
+            alarm.cancel();
+        }
+    }
+
+    private boolean hasCapacity(Call call) {
+        boolean fits = operations + call.operations() <= settings.maxPendingOperations()
+                && bytes + call.bytes() <= settings.maxPendingBytes();
+        return operations == 0 || fits;
+    }
+
+    private ChangeRefusedException ended() {
+        return session.isReplaced()
+                ? new ChangeRefusedException(
+                        ChangeRefusedException.Reason.REPLACED,
+                        "A newer process of node " + self + " has taken over. Stop this process",
+                        Map.of())
+                : new ChangeRefusedException(
+                        ChangeRefusedException.Reason.CLOSED, "Node " + self + " is closed", Map.of());
+    }
+
+    /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock held. */
+    private void wake() {
+        notifyAll();
+        ByteString entry = session.toSend();
+        boolean isNew = entry == null ? session.isOpen() && isDue && !waiting.isEmpty() : entry != sent;
+        if (isNew && started) {
+            sendSoon();
+        }
+    }
+
+    private synchronized void sendSoon() {
+        if (!sending && !closed) {
+            nextTurn.cancel();
+            sending = true;
+            scheduler.executeSoon(this::send);
+        }
+    }
+
+    /** Sends entries one after another, until there are none left or an entry needs a pause before it is sent again. */
+    private void send() {
+        while (true) {
+            ByteString entry;
+            synchronized (this) {
+                entry = next();
+                sending = entry != null;
+                if (entry == null) {
+                    return;
+                }
+                sender = Thread.currentThread();
+            }
+            long begun = scheduler.nanoTime();
+            boolean taken = propose(entry);
+            synchronized (this) {
+                sender = null;
+                if (!closed && session.toSend() == entry) {
+                    Duration least = taken && session.isOpen() ? AFTER_SUCCESS : AFTER_FAILURE;
+                    pause = new Backoff(least, MAX_PAUSE).after(pause);
+                    sent = entry;
+                    sending = false;
+                    // The wait for a leader counts as pause, so that a long outage does not delay the first write.
+                    long waited = taken ? 0 : Math.min(pause.toNanos(), scheduler.nanoTime() - begun);
+                    nextTurn = scheduler.schedule(pause.minusNanos(waited), this::sendSoon);
+                    return;
+                }
+                pause = Duration.ZERO;
+            }
+        }
+    }
+
+    /** Returns the entry to send: the one in flight, or a new one. Null if there is nothing to send. */
+    private @Nullable ByteString next() {
+        if (closed) {
+            return null;
+        }
+        if (session.isOpen() && !session.isBusy() && isDue && !waiting.isEmpty()) {
+            List<Call> calls = new ArrayList<>();
+            List<LogEntries.Encoded> changes = new ArrayList<>();
+            int entryOperations = 0;
+            int entryBytes = 0;
+            long endsRound = 0;
+            int enablesFormat = 0;
+            while (!waiting.isEmpty()) {
+                Call call = waiting.element();
+                entryOperations += call.operations();
+                entryBytes += call.bytes();
+                boolean isFull = entryOperations > SHARED_OPERATIONS
+                        || entryBytes > Math.min(SHARED_BYTES, settings.maxEntryBytes());
+                if (isFull && !calls.isEmpty()) {
+                    break;
+                }
+                calls.add(waiting.remove());
+                if (call.encoded != null) {
+                    changes.add(call.encoded);
+                }
+                endsRound = Math.max(endsRound, call.endsRound);
+                enablesFormat = Math.max(enablesFormat, call.enablesFormat);
+            }
+            inFlight = calls;
+            inFlightSinceNanos = scheduler.nanoTime();
+            rejection = null;
+            session.write(changes, endsRound, enablesFormat);
+        }
+        return session.toSend();
+    }
+
+    /** Sends {@code entry}. Returns true if the log is known to have accepted it. */
+    private boolean propose(ByteString entry) {
+        long begin = scheduler.nanoTime();
+        proposals.increment();
+        try {
+            LogEntries.Reply reply = LogEntries.decodeReply(log.propose(entry));
+            LOG.debug("{} wrote a log entry; its session has epoch {}", self, reply.epoch());
+            return true;
+        } catch (IOException | RuntimeException | Error e) {
+            failures.increment();
+            LOG.debug("{} got no answer to a log entry and sends it again", self, e);
+            String why = rejection(e);
+            if (why != null) {
+                synchronized (this) {
+                    if (session.toSend() == entry && rejection == null) {
+                        rejection = why;
+                        session.reject();
+                    }
+                }
+            }
+            return false;
+        } finally {
+            latency.addNanos(scheduler.nanoTime() - begin);
+        }
+    }
+
+    /** Returns the reason why the log will never accept this entry, or null if it may. */
+    private static @Nullable String rejection(Throwable failure) {
+        String why = null;
+        int depth = 0;
+        for (Throwable cause = failure; cause != null && depth < 10; cause = cause.getCause()) {
+            if (cause instanceof ManifestStoppedException) {
+                // The leader runs an older build. The next leader may accept the entry.
+                return null;
+            }
+            if (cause instanceof StateMachineException) {
+                why = String.valueOf(cause.getMessage());
+            }
+            depth++;
+        }
+        return why;
+    }
+
+    /** Reads this node's session from its manifest. Runs on the apply thread, or on a thread that loads a snapshot. */
+    private void reload() {
+        synchronized (this) {
+            if (closed) {
+                return;
+            }
+            Session shown = manifest.session(self);
+            WriterSession.News news = session.reload(shown);
+            while (news != WriterSession.News.NONE) {
+                switch (news) {
+                    case NONE -> {}
+                    case OPENED -> results.add(() -> opened.complete(null));
+                    case DECIDED -> decided(Objects.requireNonNull(shown).lastIndex());
+                    case LOST -> lost();
+                    case REPLACED -> replace();
+                }
+                news = session.reload(shown);
+            }
+            deliverSoon();
+            wake();
+        }
+    }
+
+    /**
+     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of the session, unless
+     * it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no effect, and its changes are requeued for
+     * the next session.
+     */
+    private void lost() {
+        if (manifest.statistics().firstAppliedIndexAfterLoad() >= 0) {
+            for (int i = inFlight.size() - 1; i >= 0; i--) {
+                waiting.addFirst(inFlight.get(i));
+            }
+            inFlight = List.of();
+            isDue = true;
+        } else {
+            takeInFlight()
+                    .forEach(call -> results.add(() ->
+                            call.unknown("the manifest dropped this node's session before the result was known here")));
+        }
+    }
+
+    private void replace() {
+        takeInFlight().forEach(call -> results.add(() -> call.unknown("a newer process of this node has taken over")));
+        rejectWaiting();
+        results.add(() -> {
+            messages.error(LOG, "a newer process of this node has taken over; this process changes no more files");
+            replaced.complete(null);
+        });
+    }
+
+    private void rejectWaiting() {
+        ChangeRefusedException why = ended();
+        waiting.forEach(call -> results.add(() -> call.reject(why)));
+        release(waiting);
+        waiting.clear();
+    }
+
+    private void deliverSoon() {
+        if (!results.isEmpty()) {
+            scheduler.executeSoon(this::deliver);
+        }
+    }
+
+    /**
+     * Completes futures. Runs without the lock, and never on the apply thread. Callbacks may block, so another worker completes
+     * the other futures at the same time.
+     */
+    private void deliver() {
+        boolean isAlone = true;
+        while (true) {
+            Runnable next;
+            synchronized (this) {
+                next = results.poll();
+                if (isAlone) {
+                    deliverSoon();
+                }
+            }
+            if (next == null) {
+                return;
+            }
+            next.run();
+            isAlone = false;
+        }
+    }
+
+    private List<Call> takeInFlight() {
+        List<Call> calls = inFlight;
+        inFlight = List.of();
+        release(calls);
+        return calls;
+    }
+
+    private void release(Collection<Call> calls) {
+        for (Call call : calls) {
+            operations -= call.operations();
+            bytes -= call.bytes();
+        }
+    }
+
+    /** Handles the result of the entry in flight, which was applied as the log entry at {@code index}. */
+    private void decided(long index) {
+        ByteString outcomes = session.outcomes();
+        int place = 0;
+        int ordinal = 0;
+        for (Call call : takeInFlight()) {
+            Change change = call.change;
+            boolean isRejected = change == null
+                    ? manifest.round() <= call.endsRound || manifest.enabledFormat() < call.enablesFormat
+                    : outcomes.isEmpty();
+            if (isRejected) {
+                String reason = rejection == null ? "It had no effect" : "The log refuses it: " + rejection;
+                ChangeRefusedException why =
+                        new ChangeRefusedException(ChangeRefusedException.Reason.INVALID, reason, Map.of());
+                results.add(() -> call.reject(why));
+                continue;
+            }
+            Outcome outcome = change == null ? Outcome.DONE : Outcome.ofCode(outcomes.byteAt(place++));
+            ChangeResult result =
+                    new ChangeResult(outcome, new Lsn(index, ordinal), change == null ? Map.of() : present(change));
+            ordinal += change == null ? 0 : call.operations();
+            results.add(() -> call.decide(result));
+        }
+    }
+
+    /** Returns the entries of the change's paths directly after the change. Runs on the apply thread, so nothing newer has been applied. */
+    private Map<FilePath, FileEntry> present(Change change) {
+        if (change.puts().size() == 1 && change.deletes().isEmpty()) {
+            FileEntry entry = manifest.get(change.puts().get(0).path());
+            return entry == null ? Map.of() : Map.of(entry.path(), entry);
+        }
+        Map<FilePath, FileEntry> present = new HashMap<>();
+        change.deletes().forEach(delete -> addPresent(delete.path(), present));
+        change.puts().forEach(put -> addPresent(put.path(), present));
+        return present;
+    }
+
+    private void addPresent(FilePath path, Map<FilePath, FileEntry> present) {
+        FileEntry entry = manifest.get(path);
+        if (entry != null) {
+            present.put(path, entry);
+        }
+    }
+
+    /** Fails the calls that have timed out. The entry in flight stays in flight. */
+    private synchronized void expire() {
+        long now = scheduler.nanoTime();
+        String time = settings.timeout().toMillis() + " ms";
+        List<Call> unsent = new ArrayList<>();
+        while (!waiting.isEmpty() && waiting.element().deadline - now <= 0) {
+            unsent.add(waiting.remove());
+        }
+        release(unsent);
+        ChangeRefusedException why = new ChangeRefusedException(
+                ChangeRefusedException.Reason.NOT_SENT,
+                "The log accepted no entry of this node within " + time + ". Check that the group has a leader",
+                Map.of());
+        unsent.forEach(call -> results.add(() -> call.reject(why)));
+        long next = Long.MAX_VALUE;
+        for (Call call : inFlight) {
+            long left = call.deadline - now;
+            if (left > 0) {
+                next = Math.min(next, left);
+            } else if (!call.pending.response.isDone()) {
+                results.add(() -> call.unknown("no answer came within " + time));
+            }
+        }
+        if (!waiting.isEmpty()) {
+            next = Math.min(next, waiting.element().deadline - now);
+        }
+        expiring = next < Long.MAX_VALUE && !closed;
+        if (expiring) {
+            scheduler.schedule(Duration.ofNanos(next), this::expire);
+        }
+        deliverSoon();
+        wake();
+    }
+
+    /** The number of puts and deletes that are queued or in flight. */
+    public synchronized int pendingOperations() {
+        return operations;
+    }
+
+    /** How long calls have waited for one log entry; zero if there are none. A call in flight counts even after its timeout. */
+    synchronized Duration stalledFor() {
+        long now = scheduler.nanoTime();
+        if (!inFlight.isEmpty()) {
+            return Duration.ofNanos(now - inFlightSinceNanos);
+        }
+        return session.isOpen() || waiting.isEmpty()
+                ? Duration.ZERO
+                : settings.timeout().minusNanos(waiting.element().deadline - now);
+    }
+
+    /** Counters of this writer. */
+    public ClientNumbers numbers() {
+        long awaitingReply;
+        synchronized (this) {
+            awaitingReply = sender == null ? 0 : 1;
+        }
+        return new ClientNumbers(proposals.sum(), failures.sum(), awaitingReply, latency.counts());
+    }
+
+    /**
+     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does not wait for the log.
+     */
+    @Override
+    public void close() {
+        synchronized (this) {
+            if (closed) {
+                return;
+            }
+            closed = true;
+            takeInFlight().forEach(call -> results.add(() -> call.unknown("node " + self + " was closed")));
+            rejectWaiting();
+            nextTurn.cancel();
+            if (sender != null) {
+                sender.interrupt();
+            }
+            notifyAll();
+        }
+        deliver();
+    }
+
+    @Override
+    public String toString() {
+        return "writer of " + self + " with " + pendingOperations() + " operations pending";
+    }
+}

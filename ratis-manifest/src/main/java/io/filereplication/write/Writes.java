@@ -1,0 +1,200 @@
+package io.filereplication.write;
+
+import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.FileReplication.TreeResult;
+import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** The calls of {@link FileReplication} that change files, on a real node. Not for programs. Thread-safe. */
+public final class Writes implements AutoCloseable {
+    private final LocalNode node;
+    private final Supplier<CompletableFuture<Void>> barrier;
+    private final Combiner combiner;
+    private final PendingCalls pending = new PendingCalls();
+
+    /** {@code barrier} implements {@link FileReplication#awaitCurrent}. {@code batches} runs the {@link Combiner}; the caller closes it. */
+    public Writes(LocalNode node, Supplier<CompletableFuture<Void>> barrier, Scheduler batches) {
+        this.node = node;
+        this.barrier = barrier;
+        this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
+    }
+
+    public FileChange change() {
+        return begin();
+    }
+
+    private LocalFileChange begin() {
+        return new LocalFileChange(pending, node, combiner);
+    }
+
+    /** Returns null if {@code change} is not the change of a real node. */
+    public @Nullable CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
+        if (!(change instanceof LocalFileChange local)) {
+            return null;
+        }
+        try (local) {
+            return node.handOver(local.submit(Objects.requireNonNull(condition, "condition")));
+        }
+    }
+
+    /**
+     * Adds a put to one of this node's changes, and takes its bytes from the registered file {@code source}. In contrast to a copy, every
+     * holder hashes what it promises. Returns false if this node's copy is damaged, so that the caller must supply the bytes.
+     */
+    public static boolean putFrom(FileChange change, FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        return ((LocalFileChange) change).putFrom(source, target, attributes);
+    }
+
+    /** Commits a change of one file. Blocks. */
+    public FileEntry put(Filling filling) throws IOException, StorageException, InterruptedException {
+        node.checkMayBlock();
+        return PendingCalls.await(node.scheduler(), commit(filling));
+    }
+
+    /** Like {@link #put}, but fills the change on a worker. */
+    public CompletableFuture<FileEntry> putAsync(FilePath path, Filling filling) {
+        return node.handOver(commitAsync(path, filling));
+    }
+
+    public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
+        TreeRegistration tree =
+                new TreeRegistration(node.scheduler(), node.manifest(), paths -> registerPlaced(paths, attributes));
+        pending.track("a tree below '" + prefix + "'", tree.done());
+        execute(tree.done(), () -> {
+            try {
+                node.files().unpublished(prefix, tree);
+                tree.begin();
+            } catch (StorageException | RuntimeException e) {
+                tree.done().completeExceptionally(e);
+            }
+        });
+        return node.handOver(tree.done());
+    }
+
+    /** Registers each file by a change of its own. The changes share log entries. */
+    private List<CompletableFuture<FileEntry>> registerPlaced(List<FilePath> paths, Attributes attributes) {
+        return node.files().keepPlaced(paths).stream()
+                .map(placed -> {
+                    try (LocalFileChange change = begin()) {
+                        change.partOfTree()
+                                .add(placed.orThrow(), attributes)
+                                .expect(placed.orThrow().path(), null);
+                        return change.submit().thenApply(entries -> entries.get(0));
+                    } catch (StorageException | RuntimeException e) {
+                        return CompletableFuture.<FileEntry>failedFuture(e);
+                    }
+                })
+                .toList();
+    }
+
+    /** A callback that adds the operations to a change. */
+    @FunctionalInterface
+    public interface Filling {
+        void fill(FileChange change) throws IOException, StorageException, InterruptedException;
+    }
+
+    private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
+        CompletableFuture<FileEntry> done = new CompletableFuture<>();
+        pending.track(path.toString(), done);
+        execute(done, () -> {
+            try {
+                if (!done.isDone()) {
+                    var unused = commit(filling).whenComplete((entry, failure) -> {
+                        if (failure == null) {
+                            done.complete(entry);
+                        } else {
+                            done.completeExceptionally(Reasons.unwrap(failure));
+                        }
+                    });
+                }
+            } catch (IOException | StorageException | RuntimeException e) {
+                done.completeExceptionally(e);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                done.completeExceptionally(e);
+            }
+        });
+        return done;
+    }
+
+    /** Commits a change of one file. */
+    private CompletableFuture<FileEntry> commit(Filling filling)
+            throws IOException, StorageException, InterruptedException {
+        try (LocalFileChange change = begin()) {
+            filling.fill(change);
+            return change.submit().thenApply(entries -> entries.get(0));
+        }
+    }
+
+    /** Runs {@code task} on a worker. If the queue of tasks is full, {@code future} fails. */
+    private void execute(CompletableFuture<?> future, Runnable task) {
+        try {
+            node.scheduler().execute(task);
+        } catch (RejectedExecutionException e) {
+            future.completeExceptionally(e);
+        }
+    }
+
+    public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
+        node.checkMayBlock();
+        return PendingCalls.await(node.scheduler(), deleteAsync(path));
+    }
+
+    public CompletableFuture<Boolean> deleteAsync(FilePath path) {
+        CompletableFuture<Void> seen =
+                node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
+        CompletableFuture<Boolean> done =
+                seen.thenComposeAsync(current -> deletePresent(path), node.scheduler()::executeSoon);
+        pending.track("the delete of " + path, done);
+        return node.handOver(done);
+    }
+
+    /** Deletes exactly the entry that is registered now. If two deletes run at the same time, one of them returns false. */
+    private CompletableFuture<Boolean> deletePresent(FilePath path) {
+        FileEntry present = node.manifest().get(path);
+        if (present == null) {
+            return CompletableFuture.completedFuture(false);
+        }
+        try (LocalFileChange change = begin()) {
+            change.delete(path).expect(path, present);
+            return change.submit()
+                    .thenApply(none -> true)
+                    .exceptionallyComposeAsync(
+                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
+                                            && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
+                                    ? deletePresent(path)
+                                    : CompletableFuture.failedFuture(failure),
+                            node.scheduler()::executeSoon);
+        }
+    }
+
+    /** Lets {@code call} count as under way, and fail if this node is closed first. */
+    public void track(String what, CompletableFuture<?> call) {
+        pending.track(what, call);
+    }
+
+    public int underWay() {
+        return pending.size();
+    }
+
+    /** Fails all unfinished calls, and each later one. */
+    @Override
+    public void close() {
+        pending.close();
+    }
+}
