@@ -2,6 +2,7 @@ package io.filereplication.simulation;
 
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
+import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.disk.MemoryDisk;
@@ -22,7 +23,9 @@ final class Book {
     private static final byte[] NOISE = new byte[4 << 20];
 
     static {
-        new SplittableRandom(1).nextBytes(NOISE);
+        ByteBuffer.wrap(NOISE)
+                .asLongBuffer()
+                .put(new SplittableRandom(1).longs(NOISE.length / Long.BYTES).toArray());
     }
 
     private final SplittableRandom random;
@@ -33,17 +36,22 @@ final class Book {
     private final Set<String> formerNames = new HashSet<>();
 
     private int made;
+    private int madeLarge;
 
     Book(long seed) {
         this.random = new SplittableRandom(seed);
     }
 
-    /** New bytes, unlike any before; empty ones are only alike in being empty. */
+    /**
+     * New bytes, unlike any before; empty ones are only alike in being empty. The n-th large content has the same chunks in every seed, so
+     * that {@link CachedSha256} knows them.
+     */
     byte[] newContent(int size) {
-        byte[] bytes = new byte[size];
-        System.arraycopy(NOISE, random.nextInt(NOISE.length - size), bytes, 0, size);
+        boolean isLarge = size >= PrefixDigests.CHUNK_BYTES;
+        int from = isLarge ? ++madeLarge : random.nextInt(NOISE.length - size);
+        byte[] bytes = Arrays.copyOfRange(NOISE, from, from + size);
         if (size >= Integer.BYTES) {
-            ByteBuffer.wrap(bytes).putInt(made);
+            ByteBuffer.wrap(bytes).putInt(isLarge ? -madeLarge : made);
         }
         made++;
         return contents.computeIfAbsent(digestOf(bytes), digest -> bytes);

@@ -215,7 +215,7 @@ final class CheckersBiteTest {
 
     @BeforeAll
     static void searchForAllAtOnce() {
-        LoggedErrors.listen();
+        Simulation.prepare();
         BUGS.forEach(bug -> SEARCHES.put(bug, SEARCHERS.submit(bug::search)));
     }
 

@@ -16,7 +16,7 @@ final class Curve {
     private Curve() {}
 
     public static void main(String[] arguments) {
-        LoggedErrors.listen();
+        Simulation.prepare();
         long seed = Long.getLong("simulation.first", 1);
         int bytes = number("simulation.mb", System.getProperty("simulation.mb", "200"), 1, MAX_MB) * 1_000_000;
         int files = number("simulation.files", System.getProperty("simulation.files", "1"), 1, MAX_FILES);

@@ -63,7 +63,7 @@ final class FailingRelays {
     }
 
     public static void main(String[] arguments) {
-        LoggedErrors.listen();
+        Simulation.prepare();
         long first = Long.getLong("simulation.first", 1);
         long seeds = Long.getLong("simulation.seeds", 500);
         long violating = 0;

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 final class FailingRelaysTest {
     @BeforeAll
     static void hearErrors() {
-        LoggedErrors.listen();
+        Simulation.prepare();
     }
 
     static LongStream seeds() {

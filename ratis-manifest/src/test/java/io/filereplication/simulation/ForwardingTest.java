@@ -65,7 +65,7 @@ final class ForwardingTest {
 
     @BeforeAll
     static void hearErrors() {
-        LoggedErrors.listen();
+        Simulation.prepare();
     }
 
     @Test

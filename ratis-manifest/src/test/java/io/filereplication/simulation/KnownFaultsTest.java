@@ -40,7 +40,7 @@ final class KnownFaultsTest {
 
     @BeforeAll
     static void hearErrors() {
-        LoggedErrors.listen();
+        Simulation.prepare();
     }
 
     /** Seeds find this fault too seldom for a search. */

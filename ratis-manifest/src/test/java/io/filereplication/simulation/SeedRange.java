@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 
@@ -42,12 +43,19 @@ final class SeedRange {
     private long ran;
     private long violating;
     private Wanted wanted = Wanted.EVERYTHING;
+    private Consumer<Simulation.Outcome> onViolation = outcome -> {};
 
     SeedRange(long first, long count, Supplier<Variant> variants) {
         this.first = first;
         this.count = count;
         this.variants = variants;
         this.next = new AtomicLong(first);
+    }
+
+    /** {@code observer} gets each seed with a violation as soon as it has ended. */
+    SeedRange onViolation(Consumer<Simulation.Outcome> observer) {
+        onViolation = observer;
+        return this;
     }
 
     /** Runs all of them on {@code kernels} kernels. */
@@ -106,6 +114,7 @@ final class SeedRange {
         boolean counts = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
         if (counts) {
             violating++;
+            onViolation.accept(outcome);
             if (reports.size() < MAX_REPORTED) {
                 reports.add(report(outcome));
             }

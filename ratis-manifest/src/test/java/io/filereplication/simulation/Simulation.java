@@ -33,6 +33,12 @@ final class Simulation {
 
     private Simulation() {}
 
+    /** Prepares this process for simulations. Call it before anything is hashed. Idempotent. */
+    static void prepare() {
+        CachedSha256.install();
+        LoggedErrors.listen();
+    }
+
     static Outcome run(long seed, Variant variant, CarrierPool pool, Trace trace) {
         return run(seed, variant, pool, trace, Wanted.EVERYTHING);
     }

@@ -6,7 +6,7 @@ import java.util.List;
  * A range of seeds from the command line (the Maven profile {@code simulation}): {@code simulation.first},
  * {@code simulation.seeds}, {@code simulation.kernels}; {@code simulation.told} tells a seed step by step,
  * {@code simulation.hashes} prints the trace of each seed as a number, {@code simulation.moves} runs {@link Variant#MOVES}, and
- * {@code simulation.callers} runs {@link Variant#CALLERS}.
+ * {@code simulation.callers} runs {@link Variant#CALLERS}. Each failing seed prints one line at once, and the range goes on.
  */
 final class SimulationMain {
     /** So many seeds meet every kind of fault in every state of a pull. */
@@ -19,7 +19,7 @@ final class SimulationMain {
     private SimulationMain() {}
 
     public static void main(String[] arguments) {
-        LoggedErrors.listen();
+        Simulation.prepare();
         long first = Long.getLong("simulation.first", 1);
         long seeds = Long.getLong("simulation.seeds", 500);
         int kernels =
@@ -27,7 +27,9 @@ final class SimulationMain {
         if (Boolean.getBoolean("simulation.told") || Boolean.getBoolean("simulation.hashes")) {
             oneByOne(first, seeds);
         }
-        SeedRange.Result result = new SeedRange(first, seeds, () -> VARIANT).run(kernels);
+        SeedRange.Result result = new SeedRange(first, seeds, () -> VARIANT)
+                .onViolation(SimulationMain::printFailure)
+                .run(kernels);
         System.out.println(result.table());
         result.reports().forEach(System.out::println);
         System.out.println(result.summary());
@@ -38,6 +40,11 @@ final class SimulationMain {
             System.out.println("No seed has reached these kinds of faults and states of pulls: " + unseen);
         }
         System.exit(result.violatingSeeds() == 0 && unseen.isEmpty() ? 0 : 1);
+    }
+
+    private static void printFailure(Simulation.Outcome outcome) {
+        String first = outcome.violations().get(0).lines().findFirst().orElse("");
+        System.out.println("FAILED seed " + outcome.seed() + ": " + first);
     }
 
     private static void oneByOne(long first, long seeds) {

@@ -22,7 +22,7 @@ final class SimulationTest {
 
     @BeforeAll
     static void hearErrors() {
-        LoggedErrors.listen();
+        Simulation.prepare();
     }
 
     @Test

@@ -10,7 +10,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -59,7 +58,7 @@ public final class MemoryDisk implements Disk {
     private static final class Node {
         final long id;
         final boolean isDirectory;
-        /** Content without trailing zeros. */
+        /** Content without trailing zeros. Copies share the array, so it is replaced and never changed. */
         byte[] data = new byte[0];
 
         long length;
@@ -71,6 +70,9 @@ public final class MemoryDisk implements Disk {
         int lostFrom;
 
         int lostTo;
+        /** Marks a file that was counted under another name. */
+        @Nullable
+        Object lastCount;
 
         Node(long id, boolean isDirectory) {
             this.id = id;
@@ -129,8 +131,9 @@ public final class MemoryDisk implements Disk {
         }
 
         void sync() {
-            durable = data.clone();
+            durable = data;
             if (lostFrom < lostTo) {
+                durable = data.clone();
                 Arrays.fill(durable, lostFrom, Math.min(lostTo, durable.length), (byte) 0);
             }
             durableLength = length;
@@ -146,7 +149,7 @@ public final class MemoryDisk implements Disk {
         }
 
         void loseUnsynced() {
-            data = durable.clone();
+            data = durable;
             length = durableLength;
             modified = durableModified;
             lostTo = 0;
@@ -169,10 +172,14 @@ public final class MemoryDisk implements Disk {
 
     /** A change of one name, which now has another file or none. */
     private record Change(
-            String name, @Nullable Node before, @Nullable Node after) {}
+            String name, @Nullable Node before, @Nullable Node after) {
+        boolean isIn(String directory) {
+            return Math.max(0, name.lastIndexOf('/')) == directory.length() && name.startsWith(directory);
+        }
+    }
 
     private final long capacityBytes;
-    private final Map<String, Node> names = new TreeMap<>();
+    private final TreeMap<String, Node> names = new TreeMap<>();
     /** Changes of names without an fsync, in order. A rename is a group of two changes. */
     private final List<List<Change>> undurable = new ArrayList<>();
 
@@ -559,7 +566,7 @@ public final class MemoryDisk implements Disk {
         Node file = Objects.requireNonNull(names.get(name), name);
         file.data = Arrays.copyOf(file.data, Math.max(file.data.length, offset + 1));
         file.data[offset] ^= 1;
-        file.durable = file.data.clone();
+        file.durable = file.data;
     }
 
     public synchronized long inode(FilePath path) {
@@ -603,10 +610,13 @@ public final class MemoryDisk implements Disk {
     /** Returns the names in the store's own {@code directory}, such as {@code kept}, and below it. */
     public synchronized List<String> ownNames(String directory) {
         String prefix = Names.OWN + "/" + directory + "/";
-        return names.keySet().stream()
-                .filter(name -> name.startsWith(prefix))
+        return below(prefix).stream()
                 .map(name -> name.substring(prefix.length()))
                 .toList();
+    }
+
+    private Set<String> below(String prefix) {
+        return names.subMap(prefix, prefix + Character.MAX_VALUE).keySet();
     }
 
     /** Returns the file name of this content of {@code path} in {@code kept/} and {@code partial/}. */
@@ -669,17 +679,26 @@ public final class MemoryDisk implements Disk {
 
     private long freeId(String name) {
         long id = (name.hashCode() & 0xffffffffL) * 1_000 + 1;
-        Set<Long> used = new HashSet<>();
-        names.values().forEach(node -> used.add(node.id));
-        undurable.forEach(step -> step.forEach(change -> {
-            if (change.before() != null) {
-                used.add(change.before().id);
-            }
-        }));
-        while (used.contains(id)) {
+        while (isUsed(id)) {
             id++;
         }
         return id;
+    }
+
+    private boolean isUsed(long id) {
+        for (Node node : names.values()) {
+            if (node.id == id) {
+                return true;
+            }
+        }
+        for (List<Change> step : undurable) {
+            for (Change change : step) {
+                if (change.before() != null && change.before().id == id) {
+                    return true;
+                }
+            }
+        }
+        return false;
     }
 
     private void requireDirectoryAbove(String name) throws StorageException {
@@ -754,7 +773,7 @@ public final class MemoryDisk implements Disk {
             throw new StorageException("Injected: list " + directory);
         }
         List<String> found = new ArrayList<>();
-        for (String name : names.keySet()) {
+        for (String name : below(directory.isEmpty() ? "" : directory + "/")) {
             if (!name.isEmpty() && Names.directoryOf(name).equals(directory)) {
                 found.add(name.substring(directory.isEmpty() ? 0 : directory.length() + 1));
             }
@@ -882,7 +901,7 @@ public final class MemoryDisk implements Disk {
         Map<String, Integer> last = new HashMap<>();
         for (int i = 0; i < undurable.size(); i++) {
             for (Change change : undurable.get(i)) {
-                boolean isHere = Names.directoryOf(change.name()).equals(directory);
+                boolean isHere = change.isIn(directory);
                 if (isHere) {
                     last.put(change.name(), i);
                 }
@@ -893,22 +912,25 @@ public final class MemoryDisk implements Disk {
                 }
             }
         }
+        if (last.isEmpty()) {
+            return;
+        }
         // If the old name of a renamed file is gone for good, the new one is durable.
         for (int i = undurable.size() - 1; i >= 0; i--) {
             int at = i;
             List<Change> step = undurable.get(i);
-            boolean isGone = step.stream()
-                    .anyMatch(change -> change.after() == null && last.getOrDefault(change.name(), -1) >= at);
-            if (isGone) {
-                step.forEach(change -> last.merge(change.name(), at, Math::max));
+            if (step.size() == 2 && last.getOrDefault(step.get(0).name(), -1) >= at) {
+                last.merge(step.get(1).name(), at, Math::max);
             }
         }
         List<List<Change>> left = new ArrayList<>();
         for (int i = 0; i < undurable.size(); i++) {
-            int at = i;
-            List<Change> step = undurable.get(i).stream()
-                    .filter(change -> last.getOrDefault(change.name(), -1) < at)
-                    .toList();
+            List<Change> step = new ArrayList<>(2);
+            for (Change change : undurable.get(i)) {
+                if (last.getOrDefault(change.name(), -1) < i) {
+                    step.add(change);
+                }
+            }
             if (!step.isEmpty()) {
                 left.add(step);
             }
@@ -925,7 +947,13 @@ public final class MemoryDisk implements Disk {
     }
 
     private long usedBytes() {
-        return files().stream().mapToLong(file -> file.length).sum();
+        long bytes = 0;
+        Object count = new Object();
+        for (Node node : names.values()) {
+            bytes += node.lastCount == count ? 0 : node.length;
+            node.lastCount = count;
+        }
+        return bytes;
     }
 
     @Override
@@ -947,7 +975,9 @@ public final class MemoryDisk implements Disk {
         if (known > 0) {
             target.put(file.data, (int) position, known);
         }
-        target.put(new byte[count - known]);
+        for (int left = count - known; left > 0; left -= ZEROS.length) {
+            target.put(ZEROS, 0, Math.min(left, ZEROS.length));
+        }
         return count;
     }
 
