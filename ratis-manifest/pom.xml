@@ -256,7 +256,9 @@
           <!-- The jar with the classifier "cli" contains these classes and their dependencies. -->
           <excludes>
             <exclude>io/filereplication/cli/**</exclude>
-            <exclude>io/filereplication/node/**</exclude>
+            <exclude>io/filereplication/node/*.class</exclude>
+            <exclude>io/filereplication/node/config/**</exclude>
+            <exclude>io/filereplication/node/http/**</exclude>
           </excludes>
           <archive>
             <manifestEntries>

@@ -3,7 +3,6 @@ package io.filereplication.node;
 import io.filereplication.Problem;
 import io.filereplication.log.Closer;
 import io.filereplication.node.command.ControlServer;
-import io.filereplication.node.command.Requests;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.config.Readers;
@@ -139,7 +138,7 @@ public final class RunningNode implements AutoCloseable {
         node.start();
         raftProblem = node.group()::raftProblem;
         refusal = node::refused;
-        parts.add(ControlServer.listen(settings.socket(), new Requests(node, settings.groupName(), settings.files())));
+        parts.add(ControlServer.listen(settings.socket(), node.group(), settings.groupName(), settings.files()));
         S3Settings s3 = settings.s3();
         if (s3 != null) {
             if (Files.notExists(s3.keys())) {

@@ -6,9 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
-import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
-import io.filereplication.log.Reasons;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Standing;
 import io.filereplication.metrics.PrometheusText;
@@ -25,15 +23,10 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
@@ -43,8 +36,6 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.thirdparty.io.netty.channel.epoll.Epoll;
-import org.apache.ratis.util.ExitUtils;
-import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -58,44 +49,23 @@ import org.slf4j.LoggerFactory;
  */
 public final class FileReplicationNode implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(FileReplicationNode.class);
-    private static final int SERVER_CLOSE_SECONDS = 30;
 
-    private final RaftPeer self;
     /** This node, with the addresses that it listens on. */
     private final RaftPeer listening;
 
     private final Collection<RaftPeer> addresses;
-    private final RaftGroupId group;
+    private final OwnedServer owned;
     private final FileReplicationPlugin plugin;
     /** The plugin's only group. Its information stays available after the node is closed. */
     private final ReplicatedGroup replicated;
 
-    private final RaftServer server;
-    /** Lock that is held while the node starts or closes. */
-    private final Object transition = new Object();
-
-    private Life life = Life.NEW;
-
-    private enum Life {
-        NEW,
-        STARTED,
-        CLOSED
-    }
-
     private FileReplicationNode(
-            RaftPeer self,
-            RaftPeer listening,
-            Collection<RaftPeer> addresses,
-            RaftGroupId group,
-            FileReplicationPlugin plugin,
-            RaftServer server) {
-        this.self = self;
+            RaftPeer listening, Collection<RaftPeer> addresses, RaftGroupId group, OwnedServer owned) {
         this.listening = listening;
         this.addresses = addresses;
-        this.group = group;
-        this.plugin = plugin;
+        this.owned = owned;
+        this.plugin = owned.plugin();
         this.replicated = plugin.group(group);
-        this.server = server;
     }
 
     /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
@@ -118,49 +88,23 @@ public final class FileReplicationNode implements AutoCloseable {
      * @throws IllegalStateException after {@link #close()}, or after a failed start
      */
     public void start() throws IOException {
-        synchronized (transition) {
-            if (life == Life.CLOSED) {
-                throw new IllegalStateException(
-                        "Node " + this + " is closed and cannot be started again: build another one");
-            }
-            if (life == Life.NEW) {
-                begin();
-            }
-        }
+        owned.start(this::beforeStart, this::afterStart);
     }
 
-    private void begin() throws IOException {
-        try {
-            NodeChecks.portIsFree("address", listening.getAddress());
-            // Ratis keeps the first address that it learns of a member, so these must come before the addresses in its
-            // log.
-            server.getServerRpc().addRaftPeers(addresses);
-            startServer();
-            plugin.start(server);
-            replicated.parts().raft().beginJoining();
-            life = Life.STARTED;
-            LOG.info(
-                    "{}: replicates files; listens at {} for Raft and at {} for files",
-                    this,
-                    listening.getAddress(),
-                    listening.getDataStreamAddress());
-        } finally {
-            if (life != Life.STARTED) {
-                close();
-            }
-        }
-    }
-
-    private void startServer() throws IOException {
+    private void beforeStart() throws IOException {
+        NodeChecks.portIsFree("address", listening.getAddress());
+        // Ratis keeps the first address that it learns of a member, so these must come before the addresses in its log.
+        server().getServerRpc().addRaftPeers(addresses);
         NodeChecks.keepJvmAlive();
-        try {
-            server.start();
-        } catch (ExitUtils.ExitException e) {
-            throw new IOException("The Ratis server cannot listen: " + e.getCause(), e);
-        } catch (CompletionException e) {
-            // Ratis loads the log and the snapshot on another thread.
-            throw new IOException(Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e), e);
-        }
+    }
+
+    private void afterStart() throws IOException {
+        replicated.parts().raft().beginJoining();
+        LOG.info(
+                "{}: replicates files; listens at {} for Raft and at {} for files",
+                this,
+                listening.getAddress(),
+                listening.getDataStreamAddress());
     }
 
     /**
@@ -254,7 +198,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** The underlying Ratis server. */
     public RaftServer server() {
-        return server;
+        return owned.server();
     }
 
     /**
@@ -263,62 +207,13 @@ public final class FileReplicationNode implements AutoCloseable {
      */
     @Override
     public void close() {
-        synchronized (transition) {
-            if (life == Life.CLOSED) {
-                return;
-            }
-            life = Life.CLOSED;
-            plugin.close();
-            CompletableFuture<Boolean> ended = new CompletableFuture<>();
-            Thread closer = new Thread(
-                    () -> {
-                        closeServer();
-                        ended.complete(true);
-                    },
-                    this + "-close");
-            closer.setDaemon(true);
-            closer.start();
-            // Ratis may wait forever (RATIS-2719), or not at all if the caller is interrupted.
-            if (!ended.completeOnTimeout(false, SERVER_CLOSE_SECONDS, TimeUnit.SECONDS)
-                    .join()) {
-                LOG.warn("{}: the Ratis server did not close within {} s", this, SERVER_CLOSE_SECONDS);
-            }
-        }
-    }
-
-    private void closeServer() {
-        // Ratis closes nothing of a server that was never started, although building the server has bound this port.
-        boolean wasStarted = server.getLifeCycleState() != LifeCycle.State.NEW;
-        try {
-            server.close();
-            if (!wasStarted) {
-                server.getDataStreamServerRpc().close();
-            }
-        } catch (IOException | RuntimeException e) {
-            LOG.warn("{}: the server did not close cleanly", this, e);
-        }
+        owned.close();
     }
 
     /** The prefix of log lines. */
     @Override
     public String toString() {
-        return self.getId() + "@" + group;
-    }
-
-    /** The caller's parameters plus those that this node adds. Ratis has no way to copy parameters. */
-    private static final class OwnParameters extends Parameters {
-        private final Parameters given;
-
-        OwnParameters(Parameters given) {
-            this.given = given;
-        }
-
-        @Override
-        @SuppressWarnings("NullAway") // Ratis uses null for "not set".
-        public <T> T get(String key, Class<T> type) {
-            T own = super.get(key, type);
-            return own != null ? own : given.get(key, type);
-        }
+        return owned.toString();
     }
 
     /** Collects and checks settings. Not thread-safe. */
@@ -487,10 +382,7 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftProperties settings = serverProperties(listening, raft);
             NodeChecks.portsAreFree(listening, settings, parameters);
             NodeChecks.hasNoForeignGroup(raft, members.getGroupId(), settings);
-            try (Survivor survivor = survivor()) {
-                survivor.finishInterrupted();
-            }
-            Parameters own = new OwnParameters(parameters);
+            Parameters own = OwnedServer.ownParameters(parameters);
             Enrollment enrollment = new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining"));
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                     .setServerId(self.getId())
@@ -513,23 +405,17 @@ public final class FileReplicationNode implements AutoCloseable {
             if (secrets != null) {
                 builder.setSecrets(secrets);
             }
-            FileReplicationPlugin plugin = build(builder);
-            RaftServer server = null;
-            try {
-                server = RaftServer.newBuilder()
-                        .setServerId(self.getId())
-                        .setGroup(enrollment.groupOfServer())
-                        .setProperties(settings)
-                        .setParameters(own)
-                        .setStateMachineRegistry(plugin.registry())
-                        .setOption(RaftStorage.StartupOption.RECOVER)
-                        .build();
-                return new FileReplicationNode(self, listening, known, members.getGroupId(), plugin, server);
-            } finally {
-                if (server == null) {
-                    plugin.close();
-                }
-            }
+            FileReplicationPlugin plugin = builder.buildForServer();
+            RaftServer.Builder server = RaftServer.newBuilder()
+                    .setServerId(self.getId())
+                    .setGroup(enrollment.groupOfServer())
+                    .setProperties(settings)
+                    .setParameters(own)
+                    .setStateMachineRegistry(plugin.registry())
+                    .setOption(RaftStorage.StartupOption.RECOVER);
+            RaftGroupId id = members.getGroupId();
+            return new FileReplicationNode(
+                    listening, known, id, new OwnedServer(self.getId() + "@" + id, plugin, server::build));
         }
 
         /** Reports what {@link #recover()} would begin with, and changes nothing. Has the same requirements. */
@@ -567,19 +453,9 @@ public final class FileReplicationNode implements AutoCloseable {
                     FileReplicationPlugin.Builder.given("a directory for Raft: setRaftDirectory", raftDirectory));
         }
 
-        private static FileReplicationPlugin build(FileReplicationPlugin.Builder builder) throws IOException {
-            try {
-                return builder.build();
-            } catch (StorageException e) {
-                throw new IOException(e.getMessage(), e);
-            }
-        }
-
         /** Returns the user's properties, plus defaults that a node needs. */
         private RaftProperties serverProperties(RaftPeer listening, Path raft) {
-            RaftProperties settings = new RaftProperties(properties);
-            settings.setIfUnset(RaftConfigKeys.DataStream.TYPE_KEY, SupportedDataStreamType.NETTY.name());
-            settings.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
+            RaftProperties settings = OwnedServer.ownProperties(properties);
             NodeChecks.dataStream(settings);
             NodeChecks.confirmedEntries(settings);
             NodeChecks.raftDirectory(settings, raft);

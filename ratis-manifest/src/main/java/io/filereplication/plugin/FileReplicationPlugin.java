@@ -50,7 +50,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * File replication inside a Ratis server that the application builds itself:
+ * File replication inside a Ratis server that the application builds itself. {@link FileReplicationServer} does all of this for you:
  *
  * <pre>{@code
  * FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
@@ -126,7 +126,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * Returns the state machines for the groups of this plugin. {@code others} provides those of all other groups, and
      * of groups whose manifest is inside a state machine of the application. It may return null for a group that it
      * does not have. The server rejects such a group. If it finds one on its disk while it starts, it logs an error and
-     * does not serve that group.
+     * does not serve that group. The same applies to a stored file group that was not added: {@code others} never gets its id.
      *
      * <p>After {@link Builder#shipSnapshots}, the server's {@code getDivision(id).getStateMachine()} returns an object
      * of this plugin. {@link #unwrap} returns your own.
@@ -135,7 +135,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
         setup.onRegistryCreated();
         return group -> {
             GroupParts parts = groups.find(group);
-            StateMachine own = parts != null && parts.hasStateMachine() ? parts.stateMachine() : others.apply(group);
+            StateMachine own = parts != null && parts.hasStateMachine()
+                    ? parts.stateMachine()
+                    : groups.isFormerFileGroup(group) ? null : others.apply(group);
+            // The application may have added the group, with a manifest inside its state machine.
+            parts = groups.find(group);
             StateMachine returned = own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
             setup.onRegistered(group, own, returned);
             return returned;
@@ -300,11 +304,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @throws IllegalArgumentException if this plugin has no such group
      */
     public ReplicatedGroup group(RaftGroupId group) {
-        ReplicatedGroup handle = groups.handle(group);
-        if (handle == null) {
-            throw new IllegalArgumentException("Group " + group + " was not added to the plugin");
-        }
-        return handle;
+        return groups.require(group);
+    }
+
+    GroupTable groups() {
+        return groups;
     }
 
     /** The resources that serving uses now, over all groups. */
@@ -615,6 +619,19 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     opened.close();
                     shared.close();
                 }
+            }
+        }
+
+        boolean hasSecrets() {
+            return secrets != null;
+        }
+
+        /** Like {@link #build()}, with the exception that the builder of a server throws. */
+        FileReplicationPlugin buildForServer() throws IOException {
+            try {
+                return build();
+            } catch (StorageException e) {
+                throw new IOException(e.getMessage(), e);
             }
         }
 

@@ -58,6 +58,7 @@ final class GroupParts implements AutoCloseable {
     private final MemberRequests requests;
     private final FormatUpgrade upgrade;
     private final GroupLifecycle lifecycle;
+    private boolean isClosed;
 
     /** The parts of the plugin that each group uses. */
     record Host(SharedParts node, LocalServer server, DataStreamServing serving, GroupStatus.Snapshots snapshots) {}
@@ -252,9 +253,24 @@ final class GroupParts implements AutoCloseable {
         return lifecycle;
     }
 
+    /** Closes {@code part} with the group, before the other parts. If the group is closed already, closes the part now and returns false. */
+    boolean closeFirst(AutoCloseable part) {
+        synchronized (closer) {
+            if (!isClosed) {
+                closer.add(part);
+                return true;
+            }
+        }
+        Closer.closeQuietly(part);
+        return false;
+    }
+
     /** Closes all parts. The server may still apply entries to the manifest. Called once. */
     @Override
     public void close() {
+        synchronized (closer) {
+            isClosed = true;
+        }
         lifecycle.stopServing();
         closer.close();
     }

@@ -1,10 +1,16 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
+import io.filereplication.recovery.Survivor;
+import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.LeftOverGroup;
+import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -16,11 +22,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The groups of one server, from the opening to the closing of their storage. A group begins to serve and to pull when the plugin
@@ -30,9 +42,15 @@ import org.jspecify.annotations.Nullable;
  * storage is opened, and released after it is closed.
  */
 final class GroupTable {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
+    private static final Pattern GROUP_DIRECTORY = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
+    /** Marks the Raft directory of a file group. The log cannot tell: a manifest inside another state machine has the same entries. */
+    private static final String FILE_GROUP = "file-group";
+
     private final SharedParts shared;
     private final LocalServer server;
     private final GroupParts.Host host;
+    private final Scheduler scheduler;
 
     /** The reserved ids with their storage roots. */
     private final Map<RaftGroupId, Path> reserved = new HashMap<>();
@@ -52,6 +70,7 @@ final class GroupTable {
         this.host = host;
         this.shared = host.node();
         this.server = host.server();
+        this.scheduler = shared.groupThreads().newScheduler(shared.self() + "-table", 1);
     }
 
     /**
@@ -64,13 +83,14 @@ final class GroupTable {
         add(settings, enrollment, null);
     }
 
-    /** Opens the storage of the file group beside the application's group of {@code settings}. Call this before the server is built. */
+    /** Opens the storage of the file group beside the application's group of {@code settings}. Call this before the server has that group. */
     void addBeside(GroupSettings settings) throws StorageException {
         RaftGroupId id = GroupBeside.idOf(settings.group());
         synchronized (this) {
-            if (reserved.containsKey(settings.group()) || !withFilesBeside.add(settings.group())) {
+            if (reserved.containsKey(settings.group()) || open.containsKey(id)) {
                 throw new IllegalArgumentException("Group " + settings.group() + " was added twice");
             }
+            withFilesBeside.add(settings.group());
         }
         try {
             add(settings.withGroup(id), null, settings.group());
@@ -81,7 +101,7 @@ final class GroupTable {
         }
     }
 
-    /** The application's groups that have a file group beside them. */
+    /** The application's groups that have or had a file group beside them. */
     synchronized Set<RaftGroupId> withFilesBeside() {
         return Set.copyOf(withFilesBeside);
     }
@@ -97,6 +117,7 @@ final class GroupTable {
         reserve(id, root);
         GroupParts opened = null;
         try {
+            finishRecovery(settings);
             opened = GroupParts.open(host, settings, enrollment, beside, () -> {
                 var unused = closeLater(id);
             });
@@ -105,10 +126,13 @@ final class GroupTable {
                 release(id);
             }
         }
+        if (opened.hasStateMachine()) {
+            var unused = opened.stateMachine().getServer().thenRun(() -> mark(id));
+        }
         boolean isStarted;
         boolean tooLate;
         synchronized (this) {
-            open.put(id, new ReplicatedGroup(opened));
+            open.put(id, new ReplicatedGroup(opened, beside == null ? id : beside));
             isStarted = server.started() != null;
             tooLate = closed;
         }
@@ -119,6 +143,64 @@ final class GroupTable {
         if (isStarted) {
             opened.lifecycle().start();
         }
+    }
+
+    private void finishRecovery(GroupSettings settings) throws StorageException {
+        RaftPeer self = RaftPeer.newBuilder().setId(shared.self().value()).build();
+        for (Path raft : NodeChecks.raftDirectories(shared.properties())) {
+            try (Survivor survivor =
+                    new Survivor(self, RaftIds.groupId(settings.group()), settings.storageRoot(), raft)) {
+                survivor.finishInterrupted();
+            } catch (IOException e) {
+                throw new StorageException(StorageException.Kind.FAILED, Reasons.of(e), e);
+            }
+        }
+    }
+
+    /** Call this when Ratis has created the group's directory. */
+    private void mark(RaftGroupId id) {
+        for (Path directory : NodeChecks.raftDirectories(shared.properties(), id)) {
+            try {
+                if (Files.isDirectory(directory) && !Files.exists(directory.resolve(FILE_GROUP))) {
+                    DurableFiles.LOCAL.create(directory.resolve(FILE_GROUP));
+                }
+            } catch (IOException e) {
+                LOG.warn("{}: cannot create {}: {}", shared.self(), directory.resolve(FILE_GROUP), Reasons.of(e));
+            }
+        }
+    }
+
+    /** Returns true for a file group that is not open. The application's state machine must not get its log. */
+    boolean isFormerFileGroup(RaftGroupId id) {
+        Set<RaftGroupId> ofApplication = new HashSet<>(withFilesBeside());
+        if (find(id) != null || ofApplication.contains(id)) {
+            return false;
+        }
+        // The directories of earlier releases have no marker.
+        ofApplication.addAll(storedIds());
+        if (ofApplication.stream().map(GroupBeside::idOf).anyMatch(id::equals)) {
+            return true;
+        }
+        boolean isMarked = NodeChecks.raftDirectories(shared.properties(), id).stream()
+                .anyMatch(directory -> Files.exists(directory.resolve(FILE_GROUP)));
+        RaftDirectory marked = isMarked ? stored(id) : null;
+        return marked != null && marked.foreign().isEmpty();
+    }
+
+    /** The groups that have a Raft directory. */
+    List<RaftGroupId> storedIds() {
+        return NodeChecks.raftDirectories(shared.properties()).stream()
+                .flatMap(raft -> Stream.ofNullable(raft.toFile().listFiles(File::isDirectory)))
+                .flatMap(Stream::of)
+                .map(File::getName)
+                .filter(GROUP_DIRECTORY.asMatchPredicate())
+                .map(name -> RaftGroupId.valueOf(UUID.fromString(name)))
+                .toList();
+    }
+
+    /** The scheduler for work that concerns all groups. It has one worker, and is closed before the groups. */
+    Scheduler scheduler() {
+        return scheduler;
     }
 
     private void awaitClosed(RaftGroupId id) {
@@ -152,8 +234,12 @@ final class GroupTable {
     }
 
     /** Returns the file group with this id, or the one beside the application's group with this id. */
-    synchronized @Nullable ReplicatedGroup handle(RaftGroupId id) {
-        return open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
+    synchronized ReplicatedGroup require(RaftGroupId id) {
+        ReplicatedGroup group = open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
+        if (group == null) {
+            throw new IllegalArgumentException("Group " + id + " was not added to the plugin");
+        }
+        return group;
     }
 
     synchronized @Nullable GroupParts find(RaftGroupId id) {
@@ -284,6 +370,7 @@ final class GroupTable {
 
     /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
     void close() {
+        scheduler.close();
         resign();
         List<CompletableFuture<Void>> all;
         List<RaftGroupId> ids;

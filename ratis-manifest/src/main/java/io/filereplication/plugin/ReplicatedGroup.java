@@ -44,7 +44,7 @@ import org.jspecify.annotations.Nullable;
  * One group on this node: its files, readiness, statistics, and the actions of operators. Usable until the group is removed or
  * the plugin is closed. Bandwidth limits apply to all groups together and are set at the plugin.
  *
- * <p>Thread-safe. Only {@link #endRound}, {@link #enableNewestFormat} and {@link #drain} block.
+ * <p>Thread-safe. Only {@link #endRound}, {@link #enableNewestFormat}, {@link #openControlSocket} and {@link #drain} block.
  */
 public final class ReplicatedGroup {
     private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
@@ -52,7 +52,11 @@ public final class ReplicatedGroup {
     private final RaftGroupId id;
     private final GroupParts parts;
 
-    ReplicatedGroup(GroupParts parts) {
+    /** The application's group that this group is beside, or else {@link #id}. */
+    private final RaftGroupId owner;
+
+    ReplicatedGroup(GroupParts parts, RaftGroupId owner) {
+        this.owner = owner;
         this.id = parts.context().settings().group();
         this.parts = parts;
     }
@@ -320,6 +324,19 @@ public final class ReplicatedGroup {
      */
     public boolean drain(Duration timeout) throws InterruptedException {
         return parts.files().replication().drain(parts.files().fileServer(), timeout);
+    }
+
+    /**
+     * Lets the commands of {@code fr} operate this group: {@code fr status --dir DIRECTORY}. Only this process's user and root can connect.
+     * Creates {@code control.socket}, which is closed with the group, and {@code control.properties}, which {@code fr member recover} reads.
+     * Each group needs its own directory, outside of its storage root. A {@link FileReplicationServer} makes this call itself. Blocks.
+     *
+     * @return false if the socket cannot be opened. A warning in the log has the reason
+     */
+    public boolean openControlSocket(Path directory) {
+        return ControlDirectory.open(Objects.requireNonNull(directory, "directory"), this, owner)
+                .filter(parts::closeFirst)
+                .isPresent();
     }
 
     @Override

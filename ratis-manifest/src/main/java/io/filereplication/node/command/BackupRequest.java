@@ -14,7 +14,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.BackupProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.view.PendingView;
 import java.io.IOException;
@@ -34,12 +34,12 @@ final class BackupRequest {
     /** A file that still cannot be opened was changed or deleted by another program, which the node may not know yet. */
     private static final int ATTEMPTS_BEFORE_REPAIR = 2;
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
     private final Path storageRoot;
     private final Conversation conversation;
 
-    BackupRequest(FileReplicationNode node, Path storageRoot, Conversation conversation) {
-        this.node = node;
+    BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
+        this.group = group;
         this.storageRoot = storageRoot;
         this.conversation = conversation;
     }
@@ -51,10 +51,10 @@ final class BackupRequest {
         Duration wait = Duration.ofMillis(request.getWaitMillis());
         Deadline deadline = conversation.deadline(wait);
         if (!request.getLocal()) {
-            new Waiting(node, conversation).awaitCurrent();
+            new Waiting(group, conversation).awaitCurrent();
             requireOwnHistory();
         }
-        try (PendingView pending = ViewRequest.begin(node, request.getPrefix())) {
+        try (PendingView pending = ViewRequest.begin(group, request.getPrefix())) {
             if (request.getLocal()
                     && (!pending.canProceed() || ViewRequest.await(pending, null, deadline, conversation) == null)) {
                 pending.choosePublished();
@@ -71,7 +71,7 @@ final class BackupRequest {
                     new NodeFiles(pending, deadline, wait),
                     backups.resolve(request.getName()),
                     request.getPrefix(),
-                    Objects.toString(node.group().manifest().history(), ""));
+                    Objects.toString(group.manifest().history(), ""));
             Backup backup = write(writer, backups, request.getPrefix());
             return Conversation.done(
                     ExitCode.OK,
@@ -148,7 +148,7 @@ final class BackupRequest {
             Deadline limit = conversation.deadline(wait.compareTo(MIN_OPEN_WAIT) < 0 ? MIN_OPEN_WAIT : wait);
             for (int attempt = 1; ; attempt++) {
                 try {
-                    return node.group().open(entry);
+                    return group.open(entry);
                 } catch (FileNotLocalException e) {
                     if (limit.isOver()) {
                         throw new CommandFailure(
@@ -169,7 +169,7 @@ final class BackupRequest {
 
         @Override
         public void repair(FileEntry entry) throws InterruptedException {
-            var unused = node.files().verify(entry, 0);
+            var unused = group.files().verify(entry, 0);
         }
 
         @Override
@@ -208,7 +208,7 @@ final class BackupRequest {
     }
 
     private void requireOwnHistory() throws CommandFailure, StorageException {
-        if (node.group().surplus().files() > 0) {
+        if (group.surplus().files() > 0) {
             throw new CommandFailure(
                     ExitCode.NOT_WELL,
                     "This node has files of another history, so its files are no backup of the cluster: see 'status'");
@@ -220,7 +220,7 @@ final class BackupRequest {
             throws CommandFailure, DisconnectedException, InterruptedException, StorageException {
         View view = ViewRequest.await(pending, directory, deadline, conversation);
         if (view == null) {
-            List<FileVersion> lost = node.group().unavailable(1);
+            List<FileVersion> lost = group.unavailable(1);
             throw new CommandFailure(
                     ExitCode.TIMED_OUT,
                     lost.isEmpty()

@@ -5,7 +5,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.CatchUpProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.time.Deadline;
@@ -16,34 +16,34 @@ import java.util.Map;
 /** Starts a catch-up scan of the manifest. Optionally waits until no file is missing. */
 final class CatchUpRequest {
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    CatchUpRequest(FileReplicationNode node) {
-        this.node = node;
+    CatchUpRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(CatchUpProto request, Conversation conversation)
             throws DisconnectedException, InterruptedException, CommandFailure {
-        PullerStats before = node.group().pullStats();
+        PullerStats before = group.pullStats();
         // A scan that is already running may have passed the relevant entries, so only the next scan counts. The
         // running scan may also have been aborted long ago, which the counters do not show. So another scan is
         // requested when the first one has finished.
         boolean runs = before.get(PullNumber.CATCH_UP_STARTED_AT) > before.get(PullNumber.CATCH_UP_COMPLETED_AT);
         long wanted = before.get(PullNumber.CATCH_UP_SCANS) + (runs ? 2 : 1);
         boolean requestedAgain = !runs;
-        node.group().runCatchUp();
+        group.runCatchUp();
         if (request.getWaitMillis() == 0) {
-            return Conversation.done(ExitCode.OK, totals(before, node.group().pullStats()));
+            return Conversation.done(ExitCode.OK, totals(before, group.pullStats()));
         }
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         while (true) {
-            PullerStats now = node.group().pullStats();
+            PullerStats now = group.pullStats();
             boolean scanned = now.get(PullNumber.CATCH_UP_SCANS) >= wanted;
             if (!requestedAgain && now.get(PullNumber.CATCH_UP_SCANS) > before.get(PullNumber.CATCH_UP_SCANS)) {
-                node.group().runCatchUp();
+                group.runCatchUp();
                 requestedAgain = true;
             }
-            if (scanned && node.group().fullyCaughtUp() && now.get(PullNumber.MISSING) == 0) {
+            if (scanned && group.fullyCaughtUp() && now.get(PullNumber.MISSING) == 0) {
                 return Conversation.done(ExitCode.OK, totals(before, now));
             }
             if (deadline.isOver()) {
@@ -59,7 +59,7 @@ final class CatchUpRequest {
                 conversation.progress(
                         "scanning",
                         runs ? 0 : now.get(PullNumber.CATCH_UP_ENTRIES_SCANNED),
-                        node.group().manifest().count(),
+                        group.manifest().count(),
                         false);
             }
             conversation.pause();

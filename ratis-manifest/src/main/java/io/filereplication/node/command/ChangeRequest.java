@@ -26,7 +26,7 @@ import io.filereplication.node.control.proto.ControlProtocol.KeptProto;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
 import io.filereplication.node.control.proto.ControlProtocol.PutProto;
 import io.filereplication.node.control.proto.ControlProtocol.UploadProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.write.SourceFile;
 import io.filereplication.write.Writes;
@@ -56,10 +56,10 @@ final class ChangeRequest {
     /** Maximum time until a deleted file loses its path on this node. */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    ChangeRequest(FileReplicationNode node) {
-        this.node = node;
+    ChangeRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(ChangeProto request, Conversation conversation)
@@ -67,22 +67,22 @@ final class ChangeRequest {
                     ExecutionException {
         List<FilePath> deletes = paths(request.getDeletesList());
         List<FilePath> restores = new ArrayList<>(paths(request.getRestoresList()));
-        Waiting waiting = new Waiting(node, conversation);
+        Waiting waiting = new Waiting(group, conversation);
         boolean mayBeBehind = request.getExpectedCount() > 0
                 || !restores.isEmpty()
                 || request.getKeptCount() > 0
                 || request.getCopiedCount() > 0
-                || deletes.stream().anyMatch(path -> node.group().manifest().get(path) == null);
+                || deletes.stream().anyMatch(path -> group.manifest().get(path) == null);
         if (mayBeBehind) {
-            Void unused = waiting.await(node.files().awaitCurrent());
+            Void unused = waiting.await(group.files().awaitCurrent());
         }
         Set<FilePath> there = deletes.stream()
-                .filter(path -> node.group().manifest().get(path) != null)
+                .filter(path -> group.manifest().get(path) != null)
                 .collect(Collectors.toCollection(LinkedHashSet::new));
         List<DeletedFile> restored = new ArrayList<>();
         Map<FilePath, FileEntry> replaced = new LinkedHashMap<>();
         for (FilePath path : restores) {
-            FileEntry present = node.group().manifest().get(path);
+            FileEntry present = group.manifest().get(path);
             DeletedFile file = present != null && request.getRestoresReplace() ? lastDeleted(path) : null;
             if (present != null && file != null) {
                 replaced.put(path, present);
@@ -97,7 +97,7 @@ final class ChangeRequest {
         List<FileEntry> entries = List.of();
         List<ByteString> damaged = new ArrayList<>();
         if (request.getPutsCount() + request.getCopiedCount() + restored.size() + there.size() > 0) {
-            try (FileChange change = node.files().change()) {
+            try (FileChange change = group.files().change()) {
                 // First, because the voters hold the first files while the others are copied.
                 if (request.getCopies() > 0) {
                     change.copies(request.getCopies());
@@ -194,14 +194,13 @@ final class ChangeRequest {
         if (put.getSamePath().isEmpty()) {
             return false;
         }
-        FileEntry same =
-                node.group().manifest().get(FilePath.ofUtf8(put.getSamePath().toByteArray()));
+        FileEntry same = group.manifest().get(FilePath.ofUtf8(put.getSamePath().toByteArray()));
         if (same == null || !same.sha256().equals(Sha256.of(put.getSameSha256().toByteArray()))) {
             return false;
         }
         try {
             // Fails at once if the bytes are not here, where a copy would wait for them.
-            node.group().open(same).close();
+            group.open(same).close();
             FilePath path = FilePath.ofUtf8(put.getPath().toByteArray());
             Attributes attributes = Attributes.of(put.getAttributesMap());
             if (toDelete.contains(same.path())) {
@@ -245,7 +244,7 @@ final class ChangeRequest {
             throws CommandFailure, StorageException {
         List<FileEntry> wanted =
                 kept.stream().map(each -> ManifestCodec.entry(each.getEntry())).toList();
-        LocalFileReplication files = (LocalFileReplication) node.files();
+        LocalFileReplication files = (LocalFileReplication) group.files();
         for (int i = 0; i < wanted.size(); i++) {
             FilePath path = wanted.get(i).path();
             Optional<FileEntry> present = requirePresent(path, kept.get(i).getReplaces());
@@ -262,7 +261,7 @@ final class ChangeRequest {
             throws CommandFailure, InterruptedException, DisconnectedException {
         Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
         while (true) {
-            FileEntry present = node.group().manifest().get(path);
+            FileEntry present = group.manifest().get(path);
             DeletedFile last = lastDeleted(path);
             if (present != null) {
                 throw new CommandFailure(
@@ -270,8 +269,7 @@ final class ChangeRequest {
                         path + " is registered with version " + present.lsn() + ". Nothing was done: "
                                 + (last == null ? "delete it first" : "add --replace") + ", or leave it out");
             }
-            boolean isOnItsWay =
-                    last == null && node.group().members().here(path).held() != null;
+            boolean isOnItsWay = last == null && group.members().here(path).held() != null;
             if (!isOnItsWay || deadline.isOver()) {
                 return last;
             }
@@ -281,7 +279,7 @@ final class ChangeRequest {
     }
 
     private @Nullable DeletedFile lastDeleted(FilePath path) {
-        return ((LocalFileReplication) node.files())
+        return ((LocalFileReplication) group.files())
                 .streamDeleted(path.value())
                 .takeWhile(file -> file.entry().path().equals(path))
                 .reduce((earlier, later) -> later)
@@ -292,7 +290,7 @@ final class ChangeRequest {
      * Returns the registered entry, and fails unless it has the expected version. An empty version expects no entry.
      */
     private Optional<FileEntry> requirePresent(FilePath path, String expected) throws CommandFailure {
-        FileEntry present = node.group().manifest().get(path);
+        FileEntry present = group.manifest().get(path);
         String version = present == null ? "" : present.lsn().toString();
         if (!version.equals(expected)) {
             throw new CommandFailure(

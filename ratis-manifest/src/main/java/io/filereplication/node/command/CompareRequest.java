@@ -17,7 +17,7 @@ import io.filereplication.node.control.proto.ControlProtocol.InventoryPageProto;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.File;
 import java.io.IOException;
 import java.nio.channels.Channels;
@@ -37,18 +37,18 @@ final class CompareRequest {
     private static final int HASH_BYTES = 256 << 10;
     private static final int PROGRESS_BYTES = 16 << 20;
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
     private final File storageRoot;
 
-    CompareRequest(FileReplicationNode node, Path storageRoot) {
-        this.node = node;
+    CompareRequest(ReplicatedGroup group, Path storageRoot) {
+        this.group = group;
         this.storageRoot = storageRoot.toFile();
     }
 
     DoneProto inventory(InventoryProto request, Conversation conversation)
             throws CommandFailure, DisconnectedException, InterruptedException {
-        new Waiting(node, conversation).awaitCurrent();
-        Manifest manifest = node.group().manifest();
+        new Waiting(group, conversation).awaitCurrent();
+        Manifest manifest = group.manifest();
         List<FileEntry> entries = request.hasPrefix()
                 ? manifest.list(request.getPrefix()).entries()
                 : request.getPathsList().stream()
@@ -69,13 +69,13 @@ final class CompareRequest {
     /** Also stats the file, so that a sync brings back a file that was removed or cut without the node's knowledge. */
     private boolean isLacking(FileEntry entry) throws InterruptedException {
         File file = new File(storageRoot, entry.path().value());
-        boolean isThere = node.group().members().here(entry.path()).holds(entry.contentLsn())
+        boolean isThere = group.members().here(entry.path()).holds(entry.contentLsn())
                 && (entry.sizeBytes() == 0 ? file.isFile() : file.length() == entry.sizeBytes());
         if (isThere) {
             return false;
         }
         // Makes the node distrust its copy. Otherwise it would drop the bytes that the command then puts.
-        Verified found = node.files().verify(entry, 0);
+        Verified found = group.files().verify(entry, 0);
         return found == Verified.MISSING || found == Verified.DAMAGED;
     }
 

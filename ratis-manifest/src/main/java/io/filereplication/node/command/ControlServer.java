@@ -4,6 +4,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.ThreadScheduler;
 import java.io.IOException;
@@ -84,7 +85,10 @@ public final class ControlServer implements AutoCloseable {
         }
     }
 
-    public static ControlServer listen(Path path, Requests requests) throws CommandFailure, IOException {
+    /** Executes commands on {@code group}. The plugin's {@code ControlDirectory} calls this method by its name. */
+    public static ControlServer listen(Path path, ReplicatedGroup group, String groupName, Path storageRoot)
+            throws CommandFailure, IOException {
+        Requests requests = new Requests(group, groupName, storageRoot);
         Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
         String name = requests + ": control socket " + path;
         return listen(

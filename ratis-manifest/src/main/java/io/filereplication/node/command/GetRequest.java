@@ -16,7 +16,7 @@ import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.GetProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.TreeProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.view.PendingView;
 import java.io.EOFException;
@@ -34,17 +34,17 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 final class GetRequest {
     private static final Duration QUORUM_TIMEOUT = Duration.ofSeconds(10);
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    GetRequest(FileReplicationNode node) {
-        this.node = node;
+    GetRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(GetProto request, Conversation conversation)
             throws IOException, StorageException, DisconnectedException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        try (OpenFile file = open(path, () -> node.files().open(path), deadline, conversation)) {
+        try (OpenFile file = open(path, () -> group.files().open(path), deadline, conversation)) {
             send(file, conversation);
         }
         return Conversation.done(ExitCode.OK, Map.of());
@@ -55,7 +55,7 @@ final class GetRequest {
             throws IOException, StorageException, DisconnectedException, InterruptedException, CommandFailure {
         Duration wait = Duration.ofMillis(request.getWaitMillis());
         awaitCurrent(conversation);
-        try (PendingView pending = ViewRequest.begin(node, request.getPrefix())) {
+        try (PendingView pending = ViewRequest.begin(group, request.getPrefix())) {
             View view = ViewRequest.await(pending, null, conversation.deadline(wait), conversation);
             if (view == null) {
                 throw new CommandFailure(
@@ -78,7 +78,7 @@ final class GetRequest {
     /** A copy includes the changes that other nodes have just acknowledged. Without a quorum, it rescues what this node has. */
     private void awaitCurrent(Conversation conversation) throws DisconnectedException, InterruptedException {
         try {
-            Void unused = node.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+            Void unused = group.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
             conversation.notice(
                     "No quorum confirms that this node is current, so the copy may lack the latest changes");
@@ -100,7 +100,7 @@ final class GetRequest {
             FileEntry entry = page.get(i);
             if (wanted.byteAt(i) != 0) {
                 try (OpenFile file =
-                        open(entry.path(), () -> node.group().open(entry), conversation.deadline(wait), conversation)) {
+                        open(entry.path(), () -> group.open(entry), conversation.deadline(wait), conversation)) {
                     send(file, conversation);
                 }
             }

@@ -5,9 +5,9 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
 import io.filereplication.node.control.proto.ControlProtocol.LeaveProto;
-import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.MemberChange;
 import io.filereplication.plugin.MemberChangeException;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.List;
@@ -19,10 +19,10 @@ import org.apache.ratis.protocol.RaftPeerId;
 
 /** Adds or removes one member of the group. */
 final class MembershipRequest {
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    MembershipRequest(FileReplicationNode node) {
-        this.node = node;
+    MembershipRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     /** Adds a node that was started with {@code --join}. The node is a member when this method returns. */
@@ -57,7 +57,7 @@ final class MembershipRequest {
 
     private DoneProto execute(Action action, boolean isForced, Conversation conversation)
             throws DisconnectedException, MemberChangeException, InterruptedException {
-        MemberChange change = node.group().changeMembers().whileWaiting(reason -> {
+        MemberChange change = group.changeMembers().whileWaiting(reason -> {
             try {
                 conversation.progress(reason, 0, 0, false);
             } catch (DisconnectedException e) {

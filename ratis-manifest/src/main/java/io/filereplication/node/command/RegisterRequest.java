@@ -9,7 +9,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,27 +25,27 @@ final class RegisterRequest {
     /** Maximum number of links and other objects to list. */
     private static final int MAX_NAMED = 10_000;
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    RegisterRequest(FileReplicationNode node) {
-        this.node = node;
+    RegisterRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(RegisterProto request, Conversation conversation)
             throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         Attributes attributes = Attributes.of(request.getAttributesMap());
-        Waiting waiting = new Waiting(node, conversation);
+        Waiting waiting = new Waiting(group, conversation);
         waiting.awaitCurrent();
-        long before = node.group().manifest().count();
-        TreeResult result = waiting.await(node.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
-            long registered = Math.max(0, node.group().manifest().count() - before);
+        long before = group.manifest().count();
+        TreeResult result = waiting.await(group.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
+            long registered = Math.max(0, group.manifest().count() - before);
             conversation.progress("registering", registered, 0, false);
             return registered;
         });
         List<Unregistrable> others = new ArrayList<>();
         Set<String> named =
                 result.failures().keySet().stream().map(FilePath::value).collect(Collectors.toSet());
-        node.group().unregistrable(request.getPrefix(), object -> {
+        group.unregistrable(request.getPrefix(), object -> {
             if (others.size() < MAX_NAMED && !named.contains(object.name())) {
                 others.add(object);
             }

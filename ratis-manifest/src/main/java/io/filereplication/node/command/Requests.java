@@ -20,7 +20,7 @@ import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.store.TrashLimits;
@@ -39,9 +39,9 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 
-/** Executes the requests of commands on one node. Thread-safe. Blocks until a request is finished. */
-public final class Requests {
-    private final FileReplicationNode node;
+/** Executes the requests of commands on one group of a node. Thread-safe. Blocks until a request is finished. */
+final class Requests {
+    private final ReplicatedGroup group;
     private final String groupName;
     private final Path storageRoot;
     private final ChangeRequest change;
@@ -51,16 +51,16 @@ public final class Requests {
     private final MembershipRequest membership;
     private final ViewRequest view;
 
-    public Requests(FileReplicationNode node, String groupName, Path storageRoot) {
-        this.node = node;
+    Requests(ReplicatedGroup group, String groupName, Path storageRoot) {
+        this.group = group;
         this.groupName = groupName;
         this.storageRoot = storageRoot;
-        this.change = new ChangeRequest(node);
-        this.get = new GetRequest(node);
-        this.verify = new VerifyRequest(node);
-        this.catchUp = new CatchUpRequest(node);
-        this.view = new ViewRequest(node);
-        this.membership = new MembershipRequest(node);
+        this.change = new ChangeRequest(group);
+        this.get = new GetRequest(group);
+        this.verify = new VerifyRequest(group);
+        this.catchUp = new CatchUpRequest(group);
+        this.view = new ViewRequest(group);
+        this.membership = new MembershipRequest(group);
     }
 
     /** Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned. */
@@ -74,16 +74,17 @@ public final class Requests {
         try {
             return switch (request.getCommandCase()) {
                 case CHANGE -> change.execute(request.getChange(), conversation);
-                case REGISTER -> new RegisterRequest(node).execute(request.getRegister(), conversation);
-                case BACKUP -> new BackupRequest(node, storageRoot, conversation).execute(request.getBackup());
+                case REGISTER -> new RegisterRequest(group).execute(request.getRegister(), conversation);
+                case BACKUP -> new BackupRequest(group, storageRoot, conversation).execute(request.getBackup());
                 case PLACE ->
                     Conversation.done(ExitCode.OK, Map.of("same", Place.isSameHere(request.getPlace()) ? 1L : 0L));
-                case VERSIONS -> new RestoreRequests(node, conversation).versions(request.getVersions());
-                case LACKING -> new RestoreRequests(node, conversation).lacking(request.getLacking());
+                case VERSIONS -> new RestoreRequests(group, conversation).versions(request.getVersions());
+                case LACKING -> new RestoreRequests(group, conversation).lacking(request.getLacking());
                 case RESTORE_BACKUP -> change.execute(request.getRestoreBackup(), conversation);
                 case COPY -> change.execute(request.getCopy(), conversation);
-                case INVENTORY -> new CompareRequest(node, storageRoot).inventory(request.getInventory(), conversation);
-                case HASH -> new CompareRequest(node, storageRoot).hash(request.getHash(), conversation);
+                case INVENTORY ->
+                    new CompareRequest(group, storageRoot).inventory(request.getInventory(), conversation);
+                case HASH -> new CompareRequest(group, storageRoot).hash(request.getHash(), conversation);
                 case EMPTY_TRASH -> emptyTrash(request.getEmptyTrash(), conversation);
                 case LOSS -> loss(request.getLoss());
                 case GET -> get.execute(request.getGet(), conversation);
@@ -99,8 +100,7 @@ public final class Requests {
                 case VIEW -> view.execute(request.getView(), conversation);
                 case DELETED -> deleted(request.getDeleted().getPrefix(), conversation);
                 case ENABLE_FORMAT ->
-                    Conversation.done(
-                            ExitCode.OK, Map.of("format", (long) node.group().enableNewestFormat()));
+                    Conversation.done(ExitCode.OK, Map.of("format", (long) group.enableNewestFormat()));
                 case COMMAND_NOT_SET -> throw new CommandFailure(ExitCode.USAGE, "The request has no command");
             };
         } catch (IllegalArgumentException e) {
@@ -120,27 +120,26 @@ public final class Requests {
 
     private DoneProto list(ListProto request, Conversation conversation) throws DisconnectedException {
         if (!request.getPath().isEmpty()) {
-            FileEntry entry = node.files().get(FilePath.ofUtf8(request.getPath().toByteArray()));
+            FileEntry entry =
+                    group.files().get(FilePath.ofUtf8(request.getPath().toByteArray()));
             conversation.entries(entry == null ? List.of() : List.of(entry));
         } else {
             FilePath after = request.getAfter().isEmpty()
                     ? null
                     : FilePath.ofUtf8(request.getAfter().toByteArray());
-            conversation.entries(node.group().manifest().page(request.getPrefix(), after, request.getLimit()));
+            conversation.entries(group.manifest().page(request.getPrefix(), after, request.getLimit()));
         }
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
     private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
-        conversation.deleted(
-                ((LocalFileReplication) node.files()).streamDeleted(prefix),
-                node.group().manifest()::get);
+        conversation.deleted(((LocalFileReplication) group.files()).streamDeleted(prefix), group.manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
     private DoneProto emptyTrash(String path, Conversation conversation)
             throws DisconnectedException, InterruptedException {
-        TrashRequests.Call call = ((LocalFileReplication) node.files()).beginEmptying(path);
+        TrashRequests.Call call = ((LocalFileReplication) group.files()).beginEmptying(path);
         List<EmptiedTrash> results = call.poll();
         while (results == null) {
             conversation.progress("emptying the trash", 0, 0, false);
@@ -164,11 +163,11 @@ public final class Requests {
 
     private DoneProto loss(PathsProto request) {
         LongSummaryStatistics counted = request.getPathsList().stream()
-                .map(path -> node.group().manifest().get(FilePath.ofUtf8(path.toByteArray())))
+                .map(path -> group.manifest().get(FilePath.ofUtf8(path.toByteArray())))
                 .filter(Objects::nonNull)
                 .filter(entry -> !entry.path().isHidden() && !entry.path().startsWith(Names.S3_MARKERS))
                 .collect(Collectors.summarizingLong(entry -> TrashLimits.countedBytes(entry.sizeBytes())));
-        long maxBytes = ((LocalFileReplication) node.files()).trashMaxBytes();
+        long maxBytes = ((LocalFileReplication) group.files()).trashMaxBytes();
         return Conversation.done(
                 ExitCode.OK,
                 Map.of("files", counted.getCount(), "counted_bytes", counted.getSum(), "max_bytes", maxBytes));
@@ -178,14 +177,13 @@ public final class Requests {
             throws DisconnectedException, ExecutionException, InterruptedException {
         if (request.getWaitMillis() == 0) {
             reply(
-                    node.group().members().here().id(),
-                    new MemberAnswer.Answered<>(node.group().members().here()),
+                    group.members().here().id(),
+                    new MemberAnswer.Answered<>(group.members().here()),
                     StatusMessages::encode,
                     conversation);
         } else {
             replyAll(
-                    node.group()
-                            .members()
+                    group.members()
                             .nodes(Duration.ofMillis(request.getWaitMillis()))
                             .get(),
                     StatusMessages::encode,
@@ -193,7 +191,7 @@ public final class Requests {
         }
         return Conversation.done(ExitCode.OK, Map.of()).toBuilder()
                 .setGroup(groupName)
-                .setGroupId(node.group().id().getUuid().toString())
+                .setGroupId(group.id().getUuid().toString())
                 .build();
     }
 
@@ -201,8 +199,7 @@ public final class Requests {
             throws DisconnectedException, ExecutionException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         replyAll(
-                node.group()
-                        .members()
+                group.members()
                         .file(path, Duration.ofMillis(request.getWaitMillis()))
                         .get(),
                 StatusMessages::encode,
@@ -233,6 +230,6 @@ public final class Requests {
     /** The prefix of log lines and of thread names. */
     @Override
     public String toString() {
-        return node.server().getId().toString();
+        return group.toString();
     }
 }

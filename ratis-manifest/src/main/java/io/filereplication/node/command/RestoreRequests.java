@@ -11,7 +11,7 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -20,26 +20,26 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 /** Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the change. */
 final class RestoreRequests {
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
     private final Conversation conversation;
 
-    RestoreRequests(FileReplicationNode node, Conversation conversation) {
-        this.node = node;
+    RestoreRequests(ReplicatedGroup group, Conversation conversation) {
+        this.group = group;
         this.conversation = conversation;
     }
 
     /** Hashes this node's copy of each file, and names those that are not intact. */
     DoneProto lacking(PathsProto request) throws CommandFailure, DisconnectedException, InterruptedException {
-        new Waiting(node, conversation).awaitCurrent();
+        new Waiting(group, conversation).awaitCurrent();
         int done = 0;
         for (ByteString path : request.getPathsList()) {
             conversation.progress("verifying", done++, request.getPathsCount(), false);
-            FileEntry entry = node.group().manifest().get(FilePath.ofUtf8(path.toByteArray()));
-            if (entry == null || node.files().verify(entry, 0) != Verified.WHOLE) {
+            FileEntry entry = group.manifest().get(FilePath.ofUtf8(path.toByteArray()));
+            if (entry == null || group.files().verify(entry, 0) != Verified.WHOLE) {
                 conversation.finding(path, "lacking");
             }
         }
-        UUID history = node.group().manifest().history();
+        UUID history = group.manifest().history();
         return Conversation.done(
                 ExitCode.OK,
                 history == null
@@ -52,19 +52,17 @@ final class RestoreRequests {
     DoneProto versions(VersionsProto request) throws CommandFailure, DisconnectedException, InterruptedException {
         String prefix = request.getPrefix();
         if (request.getRestoredCount() > 0) {
-            new Waiting(node, conversation).awaitCurrent();
+            new Waiting(group, conversation).awaitCurrent();
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
-        conversation.deleted(
-                ((LocalFileReplication) node.files()).streamVersions(prefix),
-                node.group().manifest()::get);
+        conversation.deleted(((LocalFileReplication) group.files()).streamVersions(prefix), group.manifest()::get);
         return Conversation.done(ExitCode.OK, Map.of());
     }
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
     private void awaitRemovals(List<String> restored) throws DisconnectedException, InterruptedException {
-        Removals removals = ((LocalFileReplication) node.files()).removals(restored);
+        Removals removals = ((LocalFileReplication) group.files()).removals(restored);
         while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);
             conversation.pause();

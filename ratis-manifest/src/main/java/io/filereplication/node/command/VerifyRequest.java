@@ -10,7 +10,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.FileStatus;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
@@ -38,10 +38,10 @@ final class VerifyRequest {
     /** Maximum number of unregistered files to list. Further ones are only counted. */
     private static final int MAX_UNREGISTERED = 10_000;
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    VerifyRequest(FileReplicationNode node) {
-        this.node = node;
+    VerifyRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(VerifyProto request, Conversation conversation)
@@ -58,8 +58,8 @@ final class VerifyRequest {
 
     private void accept(String prefix, boolean force, Conversation conversation)
             throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
-        node.files().awaitCurrent().get();
-        Surplus surplus = node.group().surplus();
+        group.files().awaitCurrent().get();
+        Surplus surplus = group.surplus();
         if (!prefix.isEmpty()
                 && surplus.first().stream()
                                 .filter(path -> path.startsWith(prefix))
@@ -84,7 +84,7 @@ final class VerifyRequest {
                             ? ". 'restore' can bring them back while they are in the trash"
                             : ". This cannot be undone completely"));
         }
-        Void unused = node.group().acceptManifestAsync().get();
+        Void unused = group.acceptManifestAsync().get();
     }
 
     /** For example "7 unregistered files with 5000000 bytes: a, b, c, d, e and 2 others". */
@@ -116,7 +116,7 @@ final class VerifyRequest {
         }
 
         void hash() throws DisconnectedException, InterruptedException {
-            Manifest manifest = node.group().manifest();
+            Manifest manifest = group.manifest();
             boolean all = request.getPrefix().isEmpty();
             long total = all ? manifest.bytes() : 0;
             String prefix = request.getPrefix();
@@ -129,12 +129,12 @@ final class VerifyRequest {
 
         private void hash(String prefix, long total) throws DisconnectedException, InterruptedException {
             FilePath after = null;
-            for (List<FileEntry> page = node.files().list(prefix, null, PAGE);
+            for (List<FileEntry> page = group.files().list(prefix, null, PAGE);
                     !page.isEmpty();
-                    page = node.files().list(prefix, after, PAGE)) {
+                    page = group.files().list(prefix, after, PAGE)) {
                 for (FileEntry entry : page) {
                     conversation.progress("verifying", bytes, total, true);
-                    take(entry, node.files().verify(entry, request.getBytesPerSecond()));
+                    take(entry, group.files().verify(entry, request.getBytesPerSecond()));
                     after = entry.path();
                 }
             }
@@ -168,7 +168,7 @@ final class VerifyRequest {
 
         void findUnregistered() throws StorageException, DisconnectedException {
             List<FilePath> named = new ArrayList<>();
-            node.files().unregistered(request.getPrefix(), path -> {
+            group.files().unregistered(request.getPrefix(), path -> {
                 unregistered++;
                 if (named.size() < MAX_UNREGISTERED) {
                     named.add(path);
@@ -178,7 +178,7 @@ final class VerifyRequest {
                 conversation.finding(utf8(path), "unregistered");
             }
             List<Unregistrable> passed = new ArrayList<>();
-            node.group().unregistrable(request.getPrefix(), object -> {
+            group.unregistrable(request.getPrefix(), object -> {
                 if (object.isFile() && passed.size() < MAX_UNREGISTERED) {
                     passed.add(object);
                 }
@@ -213,7 +213,7 @@ final class VerifyRequest {
 
         /** Returns true if the file is on this node again, or its entry was replaced or deleted. */
         private boolean isSettled(FileEntry entry) {
-            FileStatus now = node.group().members().here(entry.path());
+            FileStatus now = group.members().here(entry.path());
             return now.holds(entry.contentLsn()) || !entry.contentLsn().equals(now.registered());
         }
 

@@ -8,7 +8,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewLoop.Made;
@@ -20,21 +20,21 @@ import org.jspecify.annotations.Nullable;
 /** Creates a directory with the files of one log index. */
 final class ViewRequest {
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
 
-    ViewRequest(FileReplicationNode node) {
-        this.node = node;
+    ViewRequest(ReplicatedGroup group) {
+        this.group = group;
     }
 
     DoneProto execute(ViewProto request, Conversation conversation)
             throws StorageException, DisconnectedException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         // Read before the view is made: if files change in between, the next request makes a new view.
-        long last = node.files().lastSwitch();
+        long last = group.files().lastSwitch();
         if (last == request.getUnless()) {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
-        try (PendingView pending = begin(node, request.getPrefix())) {
+        try (PendingView pending = begin(group, request.getPrefix())) {
             Path directory = Path.of(request.getDirectory());
             long unless = request.getUnlessFingerprint();
             Made<View> made = await(() -> pending.poll(directory, unless), deadline, conversation);
@@ -64,8 +64,8 @@ final class ViewRequest {
     }
 
     /** The API has no view that reports progress, so commands use the implementation. */
-    static PendingView begin(FileReplicationNode node, String prefix) {
-        return ((LocalFileReplication) node.files()).beginView(prefix);
+    static PendingView begin(ReplicatedGroup group, String prefix) {
+        return ((LocalFileReplication) group.files()).beginView(prefix);
     }
 
     /** Polls until all files are here. Returns null after the deadline. */

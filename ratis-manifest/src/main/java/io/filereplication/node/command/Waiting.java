@@ -4,7 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
 import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
@@ -30,12 +30,12 @@ final class Waiting {
     private static final String NOT_A_MEMBER =
             "Waiting until a group adds this node, which is not a member: see 'status'";
 
-    private final FileReplicationNode node;
+    private final ReplicatedGroup group;
     private final Conversation conversation;
     private String lastReason = "";
 
-    Waiting(FileReplicationNode node, Conversation conversation) {
-        this.node = node;
+    Waiting(ReplicatedGroup group, Conversation conversation) {
+        this.group = group;
         this.conversation = conversation;
     }
 
@@ -48,7 +48,7 @@ final class Waiting {
     /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
     void awaitCurrent() throws InterruptedException, DisconnectedException, CommandFailure {
         try {
-            Void unused = await(node.files().awaitCurrent());
+            Void unused = await(group.files().awaitCurrent());
         } catch (ExecutionException e) {
             throw Failures.beforeWork(e);
         }
@@ -81,11 +81,11 @@ final class Waiting {
     }
 
     private void explain() throws InterruptedException, ExecutionException, DisconnectedException {
-        NodeStatus here = node.group().members().here();
+        NodeStatus here = group.members().here();
         Map<NodeId, MemberAnswer<NodeStatus>> replies =
-                node.group().members().nodes(MEMBER_TIMEOUT).get();
+                group.members().nodes(MEMBER_TIMEOUT).get();
         Set<NodeId> strangers =
-                replies.keySet().stream().filter(node.group()::hasOtherHistory).collect(Collectors.toSet());
+                replies.keySet().stream().filter(group::hasOtherHistory).collect(Collectors.toSet());
         GroupOverview group = new GroupOverview(replies, strangers, -1);
         List<NodeId> silent = here.members().stream()
                 .filter(member -> !member.isListener() && !group.nodes().containsKey(member.id()))

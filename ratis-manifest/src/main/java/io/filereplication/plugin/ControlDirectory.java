@@ -1,0 +1,107 @@
+package io.filereplication.plugin;
+
+import io.filereplication.ReplicationFilter;
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Reasons;
+import java.io.IOException;
+import java.io.InputStream;
+import java.lang.reflect.InvocationTargetException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.stream.Collectors;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The directory through which {@code fr} reaches a group of an embedded server. It has the control socket, and the file {@value
+ * #DESCRIPTION}, from which {@code member recover} learns the directories of the stopped server.
+ */
+final class ControlDirectory {
+    private static final Logger LOG = LoggerFactory.getLogger(ControlDirectory.class);
+    private static final String DESCRIPTION = "control.properties";
+    private static final String OWNER = "application.group";
+    /** This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the string too. */
+    private static final String CONTROL_SERVER = "io.filereplication.node.command.ControlServer";
+
+    private ControlDirectory() {}
+
+    /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
+    static Optional<AutoCloseable> open(Path directory, ReplicatedGroup group, RaftGroupId owner) {
+        GroupContext context = group.parts().context();
+        Path socket = directory.toAbsolutePath().resolve("control.socket");
+        AutoCloseable server;
+        try {
+            Files.createDirectories(directory);
+            server = (AutoCloseable) Class.forName(CONTROL_SERVER)
+                    .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
+                    .invoke(
+                            null,
+                            socket,
+                            group,
+                            owner.getUuid().toString(),
+                            context.settings().storageRoot().toAbsolutePath());
+        } catch (IOException | ReflectiveOperationException | LinkageError e) {
+            Throwable cause = e instanceof InvocationTargetException && e.getCause() != null ? e.getCause() : e;
+            context.log().warn(LOG, "runs without the control socket {}: {}", socket, Reasons.of(cause));
+            return Optional.empty();
+        }
+        context.log().info(LOG, "answers commands at {}", socket);
+        // Only now it is known that no other group uses the directory, and that not everybody can write there.
+        Path file = directory.resolve(DESCRIPTION);
+        try {
+            DurableFiles.LOCAL.replace(
+                    file, ".new", out -> describe(context, owner).store(out, "For 'fr member recover'. Do not edit."));
+        } catch (IOException e) {
+            context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
+        }
+        return Optional.of(server);
+    }
+
+    private static Properties describe(GroupContext context, RaftGroupId owner) {
+        GroupSettings settings = context.settings();
+        RaftProperties ofServer = context.node().properties();
+        Properties description = new Properties();
+        description.setProperty(OWNER, owner.getUuid().toString());
+        description.setProperty("node.id", context.self().value());
+        description.setProperty("node.group", settings.group().getUuid().toString());
+        description.setProperty(
+                "node.files", settings.storageRoot().toAbsolutePath().toString());
+        description.setProperty(
+                RaftServerConfigKeys.STORAGE_DIR_KEY,
+                NodeChecks.raftDirectories(ofServer).stream()
+                        .map(raft -> raft.toAbsolutePath().toString())
+                        .collect(Collectors.joining(",")));
+        description.setProperty(
+                RaftServerConfigKeys.Log.Appender.BUFFER_BYTE_LIMIT_KEY,
+                Long.toString(RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer)
+                        .getSize()));
+        if (settings.manifest() != null) {
+            description.setProperty(
+                    "obstacle",
+                    "The manifest is inside the application's state machine, whose state a recovery would lose:"
+                            + " recover that group by the application's own means, or restore a backup into a new group");
+        } else if (!settings.filter().equals(ReplicationFilter.ALL)) {
+            description.setProperty(
+                    "obstacle",
+                    "This member has a filter, which only its program knows: choose a member without one, or call"
+                            + " recover() of FileReplicationNode.Builder with that filter");
+        }
+        return description;
+    }
+
+    /** Returns true if an earlier start has used the directory for this group of the application. */
+    static boolean isOf(Path directory, RaftGroupId owner) throws IOException {
+        Properties description = new Properties();
+        if (Files.exists(directory.resolve(DESCRIPTION))) {
+            try (InputStream in = Files.newInputStream(directory.resolve(DESCRIPTION))) {
+                description.load(in);
+            }
+        }
+        return owner.getUuid().toString().equals(description.getProperty(OWNER));
+    }
+}

@@ -1,0 +1,281 @@
+package io.filereplication.plugin;
+
+import io.filereplication.FileReplication;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Objects;
+import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.storage.RaftStorage.StartupOption;
+import org.apache.ratis.statemachine.StateMachine;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The Ratis server of an application, with replicated files beside each of its groups:
+ *
+ * <pre>{@code
+ * FileReplicationServer server = FileReplicationServer.newBuilder() // instead of RaftServer.newBuilder()
+ *         .setServerId(id).setGroup(group).setProperties(properties).setStateMachine(stateMachine)
+ *         .setFiles(Path.of("data"), 6002)
+ *         .build();
+ * server.start();
+ * FileReplication files = server.files(group.getGroupId());
+ * }</pre>
+ *
+ * <p>A group that is added to the running server gets files too. If the server removes a group, its file group stops, and the files and
+ * their manifest stay on the disk. Thread-safe.
+ */
+public final class FileReplicationServer implements AutoCloseable {
+    private final OwnedServer owned;
+    private final ApplicationGroups groups;
+
+    private FileReplicationServer(OwnedServer owned, ApplicationGroups groups) {
+        this.owned = owned;
+        this.groups = groups;
+    }
+
+    /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
+    public static Builder newBuilder() {
+        RatisVersion.check();
+        return new Builder();
+    }
+
+    /**
+     * Starts the Ratis server and the replication. If the start fails, this server is closed. Idempotent.
+     *
+     * @throws IllegalArgumentException if the setup has a mistake; see {@link FileReplicationPlugin#start}
+     * @throws IllegalStateException after {@link #close()}
+     */
+    public void start() throws IOException {
+        owned.start(() -> {}, () -> groups.watch(owned.server()));
+    }
+
+    /** The files beside one of the application's groups. Short for {@code group(id).files()}. */
+    public FileReplication files(RaftGroupId id) {
+        return group(id).files();
+    }
+
+    /**
+     * Everything about the files beside one of the application's groups: readiness, status, statistics.
+     *
+     * @throws IllegalArgumentException if the server has no such group
+     */
+    public ReplicatedGroup group(RaftGroupId id) {
+        return owned.plugin().group(id);
+    }
+
+    /** The plugin, for metrics and bandwidth limits. This object starts and closes it. */
+    public FileReplicationPlugin plugin() {
+        return owned.plugin();
+    }
+
+    /** The Ratis server. This object starts and closes it. */
+    public RaftServer server() {
+        return owned.server();
+    }
+
+    /** Hands over each file group that this server leads, stops the replication, and closes the Ratis server. Idempotent. */
+    @Override
+    public void close() {
+        owned.close();
+    }
+
+    @Override
+    public String toString() {
+        return owned.toString();
+    }
+
+    /** Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. Not thread-safe. */
+    public static final class Builder {
+        private @Nullable RaftPeerId id;
+        private @Nullable RaftGroup group;
+        private @Nullable StateMachine stateMachine;
+        private StateMachine.@Nullable Registry registry;
+        private @Nullable StartupOption option;
+        private @Nullable ThreadGroup threadGroup;
+        private @Nullable RaftProperties properties;
+        private Parameters parameters = new Parameters();
+        private @Nullable Path directory;
+        private int port;
+        private Consumer<FileReplicationPlugin.Builder> pluginOptions = plugin -> {};
+        private UnaryOperator<GroupSettings> groupOptions = UnaryOperator.identity();
+
+        private Builder() {}
+
+        /** The server's peer id. Required. */
+        public Builder setServerId(RaftPeerId serverId) {
+            id = Objects.requireNonNull(serverId, "serverId");
+            return this;
+        }
+
+        /** The application's group. A server that will be added to a running group gets the group without peers. */
+        public Builder setGroup(RaftGroup members) {
+            group = Objects.requireNonNull(members, "group");
+            return this;
+        }
+
+        /** The state machine of the group in {@link #setGroup}. Without such a group, it is for the group that is added later. */
+        public Builder setStateMachine(StateMachine own) {
+            stateMachine = Objects.requireNonNull(own, "stateMachine");
+            registry = null;
+            return this;
+        }
+
+        /** The state machines of several groups. The registry never gets the id of a file group, and may return null to reject a group. */
+        public Builder setStateMachineRegistry(StateMachine.Registry own) {
+            registry = Objects.requireNonNull(own, "stateMachineRegistry");
+            return this;
+        }
+
+        /** The option for the application's group. By default, a stored group is recovered, and a new one is formatted. */
+        public Builder setOption(StartupOption startup) {
+            option = Objects.requireNonNull(startup, "option");
+            return this;
+        }
+
+        /** The parent of Ratis's threads. */
+        public Builder setThreadGroup(ThreadGroup threads) {
+            threadGroup = Objects.requireNonNull(threads, "threadGroup");
+            return this;
+        }
+
+        /** The settings of Ratis and of {@link FileReplicationConfigKeys}. Required. The server gets a copy, with the settings that files need. */
+        public Builder setProperties(RaftProperties settings) {
+            properties = Objects.requireNonNull(settings, "properties");
+            return this;
+        }
+
+        /** Objects for Ratis, such as a {@code TlsConf}. The server does not change them. */
+        public Builder setParameters(Parameters objects) {
+            parameters = Objects.requireNonNull(objects, "parameters");
+            return this;
+        }
+
+        /**
+         * Sets the directory of the files, and the port at which the other members fetch them. Required.
+         *
+         * <pre>
+         *   secret            the secret that all members share; you create it
+         *   files/            the files beside the group in setGroup
+         *   control.socket    for the commands of fr; see ReplicatedGroup.openControlSocket
+         *   groups/UUID/      files/ and control.socket of each further group
+         * </pre>
+         *
+         * <p>The port listens at {@code raft.netty.dataStream.host}, or else where Ratis's gRPC server does.
+         *
+         * @throws IllegalArgumentException if the port is not between 1 and 65535
+         */
+        public Builder setFiles(Path home, int dataPort) {
+            if (dataPort < 1 || dataPort > 65_535) {
+                throw new IllegalArgumentException("The data port is " + dataPort + ": choose one from 1 to 65535");
+            }
+            directory = Objects.requireNonNull(home, "directory");
+            port = dataPort;
+            return this;
+        }
+
+        /**
+         * Sets options of the plugin: {@code configurePlugin(plugin -> plugin.shipSnapshots().tlsFromSecret())}. {@code setSecrets}
+         * replaces the file {@code secret}. The id, the properties and the parameters come from this builder. Calls add up.
+         */
+        public Builder configurePlugin(Consumer<FileReplicationPlugin.Builder> options) {
+            pluginOptions = pluginOptions.andThen(options);
+            return this;
+        }
+
+        /**
+         * Changes the default settings of each group's files: {@code configureGroups(settings -> settings.withEvents(listener))}. The
+         * function gets the id of the application's group, after the registry has made its state machine. Calls add up.
+         */
+        public Builder configureGroups(UnaryOperator<GroupSettings> options) {
+            groupOptions = groupOptions.andThen(options)::apply;
+            return this;
+        }
+
+        /**
+         * Checks the settings, opens the storage and the control sockets, and builds the Ratis server, which binds the data port.
+         *
+         * @throws IllegalArgumentException if a part is missing or a setting is invalid; the message names it
+         * @throws IOException if the secret, the storage or the data port cannot be used
+         */
+        public FileReplicationServer build() throws IOException {
+            RaftPeerId self = FileReplicationPlugin.Builder.given("the server's id: setServerId", id);
+            Path home = FileReplicationPlugin.Builder.given("a directory and a port: setFiles", directory);
+            RaftGroupId first =
+                    group == null || group.getGroupId().equals(RaftGroupId.emptyGroupId()) ? null : group.getGroupId();
+            StateMachine.Registry machines = registry != null ? registry : onlyFor(first);
+            RaftProperties settings = serverProperties();
+            Parameters own = OwnedServer.ownParameters(parameters);
+            FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder();
+            pluginOptions.accept(builder);
+            if (!builder.hasSecrets()) {
+                builder.setSecrets(secrets(home.resolve("secret")));
+            }
+            FileReplicationPlugin plugin = builder.setServerId(self)
+                    .setProperties(settings)
+                    .setParameters(own)
+                    .buildForServer();
+            ApplicationGroups groups = new ApplicationGroups(plugin, home, first, machines, groupOptions);
+            boolean isStored = first == null
+                    || NodeChecks.raftDirectories(settings, first).stream().anyMatch(Files::exists);
+            RaftServer.Builder server = RaftServer.newBuilder()
+                    .setServerId(self)
+                    .setGroup(group)
+                    .setOption(option != null ? option : isStored ? StartupOption.RECOVER : StartupOption.FORMAT)
+                    .setThreadGroup(threadGroup)
+                    .setProperties(settings)
+                    .setParameters(own)
+                    .setStateMachineRegistry(plugin.registry(groups));
+            OwnedServer owned = new OwnedServer(self.toString(), plugin, () -> {
+                groups.openStored();
+                return server.build();
+            });
+            return new FileReplicationServer(owned, groups);
+        }
+
+        /** Ratis would also give the state machine each group that it finds on the disk. */
+        @SuppressWarnings("NullAway") // Ratis's interface is not annotated.
+        private StateMachine.Registry onlyFor(@Nullable RaftGroupId first) {
+            StateMachine own = FileReplicationPlugin.Builder.given("your state machine: setStateMachine", stateMachine);
+            return groupId -> first == null || first.equals(groupId) ? own : null;
+        }
+
+        private RaftProperties serverProperties() {
+            RaftProperties settings = OwnedServer.ownProperties(
+                    FileReplicationPlugin.Builder.given("the server's properties: setProperties", properties));
+            int configured = NettyConfigKeys.DataStream.port(settings);
+            if (configured != 0 && configured != port) {
+                throw new IllegalArgumentException(NettyConfigKeys.DataStream.PORT_KEY + " is " + configured
+                        + ", but setFiles has the port " + port + ": a server has one data stream, so use one port");
+            }
+            NettyConfigKeys.DataStream.setPort(settings, port);
+            String host = GrpcConfigKeys.Server.host(settings);
+            if (host != null) {
+                settings.setIfUnset(NettyConfigKeys.DataStream.HOST_KEY, host);
+            }
+            return settings;
+        }
+
+        private static ClusterSecrets secrets(Path file) throws IOException {
+            try {
+                return ClusterSecrets.fromFile(file);
+            } catch (NoSuchFileException e) {
+                throw new IOException(
+                        "There is no secret " + file.toAbsolutePath() + ": copy it from another member, or make the"
+                                + " first one with (umask 077; head -c 32 /dev/urandom | base64 > FILE)",
+                        e);
+            }
+        }
+    }
+}

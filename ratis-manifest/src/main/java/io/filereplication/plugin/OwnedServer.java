@@ -1,0 +1,150 @@
+package io.filereplication.plugin;
+
+import io.filereplication.log.Reasons;
+import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.ExitUtils;
+import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.function.CheckedRunnable;
+import org.apache.ratis.util.function.CheckedSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A Ratis server and its plugin, which start and close together: the common part of {@link FileReplicationServer} and {@link
+ * FileReplicationNode}. Thread-safe: if two threads start or close it at once, the second waits for the first.
+ */
+final class OwnedServer {
+    private static final Logger LOG = LoggerFactory.getLogger(OwnedServer.class);
+    private static final int SERVER_CLOSE_SECONDS = 30;
+
+    private final String name;
+    private final FileReplicationPlugin plugin;
+    private final RaftServer server;
+    private boolean isStarted;
+    private boolean isClosed;
+
+    /** Builds the server, and closes the plugin if that fails. {@code name} is the prefix of log lines. */
+    OwnedServer(String name, FileReplicationPlugin plugin, CheckedSupplier<RaftServer, IOException> build)
+            throws IOException {
+        this.name = name;
+        this.plugin = plugin;
+        try {
+            server = build.get();
+        } catch (IOException | RuntimeException | Error e) {
+            plugin.close();
+            throw e;
+        }
+    }
+
+    /** Returns a copy of the properties, with the defaults that the plugin needs. */
+    static RaftProperties ownProperties(RaftProperties given) {
+        RaftProperties own = new RaftProperties(given);
+        own.setIfUnset(RaftConfigKeys.DataStream.TYPE_KEY, SupportedDataStreamType.NETTY.name());
+        own.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
+        return own;
+    }
+
+    /** Returns parameters that the plugin can add to, while the caller's stay as they are. Ratis has no way to copy parameters. */
+    static Parameters ownParameters(Parameters given) {
+        return new Parameters() {
+            @Override
+            @SuppressWarnings("NullAway") // Ratis uses null for "not set".
+            public <T> T get(String key, Class<T> type) {
+                T own = super.get(key, type);
+                return own != null ? own : given.get(key, type);
+            }
+        };
+    }
+
+    FileReplicationPlugin plugin() {
+        return plugin;
+    }
+
+    RaftServer server() {
+        return server;
+    }
+
+    /** Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails. */
+    synchronized void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after)
+            throws IOException {
+        if (isClosed) {
+            throw new IllegalStateException(
+                    "Node " + name + " is closed and cannot be started again: build another one");
+        }
+        if (isStarted) {
+            return;
+        }
+        try {
+            before.run();
+            startServer();
+            plugin.start(server);
+            after.run();
+            isStarted = true;
+        } finally {
+            if (!isStarted) {
+                close();
+            }
+        }
+    }
+
+    private void startServer() throws IOException {
+        try {
+            server.start();
+        } catch (ExitUtils.ExitException e) {
+            throw new IOException("The Ratis server cannot listen: " + e.getCause(), e);
+        } catch (CompletionException e) {
+            // Ratis loads the log and the snapshot on another thread.
+            throw new IOException(Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e), e);
+        }
+    }
+
+    /** Closes the plugin first, because a leader needs the server to hand over. Idempotent. */
+    synchronized void close() {
+        if (isClosed) {
+            return;
+        }
+        isClosed = true;
+        plugin.close();
+        CompletableFuture<Boolean> ended = new CompletableFuture<>();
+        Thread closer = new Thread(
+                () -> {
+                    closeServer();
+                    ended.complete(true);
+                },
+                name + "-close");
+        closer.setDaemon(true);
+        closer.start();
+        // Ratis may wait forever (RATIS-2719), or not at all if the caller is interrupted.
+        if (!ended.completeOnTimeout(false, SERVER_CLOSE_SECONDS, TimeUnit.SECONDS)
+                .join()) {
+            LOG.warn("{}: the Ratis server did not close within {} s", name, SERVER_CLOSE_SECONDS);
+        }
+    }
+
+    private void closeServer() {
+        // Ratis closes nothing of a server that was never started, although building the server has bound this port.
+        boolean wasStarted = server.getLifeCycleState() != LifeCycle.State.NEW;
+        try {
+            server.close();
+            if (!wasStarted) {
+                server.getDataStreamServerRpc().close();
+            }
+        } catch (IOException | RuntimeException e) {
+            LOG.warn("{}: the server did not close cleanly", name, e);
+        }
+    }
+
+    @Override
+    public String toString() {
+        return name;
+    }
+}

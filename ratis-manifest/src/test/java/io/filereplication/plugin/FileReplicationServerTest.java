@@ -1,0 +1,271 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.disk.Trees;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(value = 3, unit = TimeUnit.MINUTES)
+class FileReplicationServerTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    @TempDir
+    Path directory;
+
+    private final List<FileReplicationServer> servers = new ArrayList<>();
+    /** The groups for which the application's registry was called. */
+    private final List<RaftGroupId> requested = new CopyOnWriteArrayList<>();
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private EmbeddedMember member;
+    private RaftGroup group;
+
+    @BeforeEach
+    void createMember() throws IOException {
+        member = EmbeddedMember.of("n1", directory);
+        group = RaftGroup.valueOf(id, member.peer());
+    }
+
+    @AfterEach
+    void close() {
+        servers.forEach(FileReplicationServer::close);
+        servers.clear();
+    }
+
+    private StateMachine stateMachine(RaftGroupId of) {
+        requested.add(of);
+        return new BaseStateMachine();
+    }
+
+    private FileReplicationServer start(FileReplicationServer.Builder builder) throws IOException {
+        FileReplicationServer server = builder.build();
+        servers.add(server);
+        server.start();
+        return server;
+    }
+
+    private void put(FileReplicationServer server, RaftGroupId to, String path) throws Exception {
+        server.files(to).put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+    }
+
+    private static void awaitEntry(FileReplicationServer server, RaftGroupId of, String path) {
+        await().atMost(TIMEOUT).until(() -> server.files(of).get(FilePath.of(path)) != null);
+    }
+
+    private static void add(FileReplicationServer server, RaftGroup added) throws IOException {
+        manage(
+                server,
+                GroupManagementRequest.newAdd(
+                        ClientId.randomId(), server.server().getId(), CallId.getAndIncrement(), added, false));
+    }
+
+    private static void removeAndDelete(FileReplicationServer server, RaftGroupId removed) throws IOException {
+        manage(
+                server,
+                GroupManagementRequest.newRemove(
+                        ClientId.randomId(), server.server().getId(), CallId.getAndIncrement(), removed, true, false));
+    }
+
+    private static void manage(FileReplicationServer server, GroupManagementRequest request) throws IOException {
+        assertThat(server.server().groupManagement(request).isSuccess()).isTrue();
+    }
+
+    @Test
+    void hasFilesAfterEachStartAndLeavesThePropertiesAlone() throws Exception {
+        RaftProperties properties = member.properties();
+        FileReplicationServer first =
+                start(member.builder(group).setProperties(properties).setStateMachine(new BaseStateMachine()));
+        put(first, id, "a");
+
+        assertThat(properties.get(RaftConfigKeys.DataStream.TYPE_KEY)).isNull();
+        assertThat(first.server()
+                        .getDataStreamServerRpc()
+                        .getInetSocketAddress()
+                        .getAddress()
+                        .isLoopbackAddress())
+                .isTrue();
+        first.close();
+        assertThatIllegalStateException().isThrownBy(first::start);
+        assertThat(member.data().resolve("control.socket")).doesNotExist();
+
+        // Without setGroup, Ratis finds the group on the disk.
+        FileReplicationServer second = start(member.builder());
+        put(second, id, "b");
+
+        await().atMost(TIMEOUT).until(() -> Files.exists(member.data().resolve("files/b")));
+        assertThat(member.data().resolve("files/a")).hasContent("a");
+    }
+
+    @Test
+    void aGroupThatIsAddedGetsFilesWhichOutliveItsRemoval() throws Exception {
+        FileReplicationServer server = start(member.builder().setStateMachineRegistry(this::stateMachine));
+        Path home = member.data().resolve("groups/" + id.getUuid());
+        add(server, group);
+        put(server, id, "a");
+        server.files(id).awaitLocal(FilePath.of("a"), TIMEOUT).join();
+        assertThat(home.resolve("control.socket")).exists();
+
+        removeAndDelete(server, id);
+
+        await().atMost(TIMEOUT).until(() -> Files.notExists(home.resolve("control.socket")));
+        assertThat(server.server().getGroupIds()).isEmpty();
+        assertThatIllegalArgumentException().isThrownBy(() -> server.files(id));
+        assertThat(home.resolve("files/a")).hasContent("a");
+        assertThatThrownBy(() -> add(server, RaftGroup.valueOf(GroupBeside.idOf(id), member.peer())))
+                .hasStackTraceContaining("No files are replicated");
+
+        // The directory of the file group is now the only one.
+        server.close();
+        FileReplicationServer next = start(member.builder().setStateMachineRegistry(this::stateMachine));
+        await().atMost(TIMEOUT)
+                .until(() -> !next.server().getGroupIds().iterator().hasNext());
+        add(next, group);
+        awaitEntry(next, id, "a");
+
+        // Faster than the poll.
+        removeAndDelete(next, id);
+        add(next, group);
+        put(next, id, "b");
+        awaitEntry(next, id, "a");
+        assertThat(requested).containsExactly(id, id, id);
+    }
+
+    @Test
+    void aStoredFileGroupOfAnEarlierReleaseIsRecognizedBesideItsGroup() throws Exception {
+        put(start(member.builder(group)), id, "a");
+        close();
+        RaftGroupId ofFiles = GroupBeside.idOf(id);
+        Files.delete(member.raft().resolve(ofFiles.getUuid() + "/file-group"));
+
+        start(member.builder().setStateMachineRegistry(of -> of.equals(id) ? null : stateMachine(of)));
+        close();
+        assertThat(requested).isEmpty();
+
+        // Nothing tells the file group from another one now, but a single state machine has only one group.
+        Trees.delete(member.raft().resolve(id.getUuid().toString()));
+        Trees.delete(member.data().resolve("files"));
+        RaftGroup other = RaftGroup.valueOf(RaftGroupId.randomId(), member.peer());
+        BaseStateMachine own = new BaseStateMachine();
+        FileReplicationServer server = start(member.builder(other).setStateMachine(own));
+
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(server.server().getGroupIds()).doesNotContain(ofFiles));
+        assertThat(own.getGroupId()).isEqualTo(other.getGroupId());
+    }
+
+    @Test
+    void theOptionsReachThePluginAndTheGroups() throws Exception {
+        Files.delete(member.data().resolve("secret"));
+        Path root = directory.resolve("elsewhere");
+        FileReplicationServer server = start(member.builder(group)
+                .configurePlugin(plugin -> plugin.setSecrets(ClusterSecrets.of("own", new byte[32])))
+                .configurePlugin(plugin -> plugin.setClusterName("shop"))
+                .configureGroups(settings -> GroupSettings.of(settings.group(), root)));
+
+        assertThat(server.plugin().secretIds()).containsExactly("own");
+        assertThat(root.resolve(FilePath.RESERVED_SEGMENT)).isDirectory();
+    }
+
+    @Test
+    void aMistakeIsNamedAndLeavesNothingOpen() throws Exception {
+        RaftProperties otherPort = member.properties();
+        NettyConfigKeys.DataStream.setPort(otherPort, 1);
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> member.builder(group).setFiles(directory, 0))
+                .withMessageContaining("The data port is 0");
+        assertThatIllegalArgumentException()
+                .isThrownBy(FileReplicationServer.newBuilder()
+                        .setServerId(member.peer().getId())::build)
+                .withMessageContaining("setFiles");
+        assertThatIllegalArgumentException()
+                .isThrownBy(member.builder(group).setProperties(otherPort)::build)
+                .withMessageContainingAll("is 1,", "setFiles has the port " + member.dataPort());
+        assertThatIOException()
+                .isThrownBy(member.builder(group).setFiles(directory, member.dataPort())::build)
+                .withMessageContaining("There is no secret " + directory.resolve("secret"));
+        assertThatIllegalArgumentException()
+                .isThrownBy(member.builder(group)
+                        .configureGroups(settings -> GroupSettings.of(RaftGroupId.randomId(), directory))::build)
+                .withMessageContaining("configureGroups");
+
+        member.builder(group).build().close();
+        start(member.builder(group));
+    }
+
+    @Test
+    void startsWithoutItsControlSocket() throws Exception {
+        Path taken = Files.writeString(member.data().resolve("control.socket"), "of the application");
+
+        FileReplicationServer server = start(member.builder(group));
+
+        put(server, id, "a");
+        assertThat(taken).hasContent("of the application");
+        assertThat(server.group(id).openControlSocket(member.data())).isFalse();
+        assertThat(server.group(id).openControlSocket(directory.resolve("other")))
+                .isTrue();
+    }
+
+    @Test
+    void aLeaderHandsOverWhenItIsClosed() throws Exception {
+        List<EmbeddedMember> members =
+                List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
+        RaftGroup all =
+                RaftGroup.valueOf(id, members.stream().map(EmbeddedMember::peer).toList());
+        for (EmbeddedMember each : members) {
+            // A busy machine must not cause an election.
+            RaftProperties properties = each.properties();
+            properties.set("raft.server.rpc.timeout.min", "4s");
+            properties.set("raft.server.rpc.timeout.max", "5s");
+            start(each.builder(all).setProperties(properties));
+        }
+        await().atMost(TIMEOUT)
+                .until(() -> servers.stream().allMatch(each -> each.group(id).fullyCaughtUp()));
+        FileReplicationServer leader = await().atMost(TIMEOUT)
+                .until(() -> servers.stream().filter(this::leadsFiles).findAny(), Optional::isPresent)
+                .orElseThrow();
+        var division = leader.server().getDivision(leader.group(id).id());
+        long term = division.getInfo().getCurrentTerm();
+
+        leader.close();
+
+        assertThat(division.getInfo().getCurrentTerm())
+                .as("the term that the closed server has seen")
+                .isGreaterThan(term);
+    }
+
+    private boolean leadsFiles(FileReplicationServer server) {
+        return server.group(id).parts().context().isLeader();
+    }
+}
