@@ -137,9 +137,14 @@ public class Member {
         RaftServer server = builder.setServerId(peer.getId())
                 .setOption(RaftStorage.StartupOption.RECOVER)
                 .build();
-        run = new AsServer(server, companion);
+        adopt(server, companion);
         server.start();
         return server;
+    }
+
+    /** Like {@link #serve}, for a server that the subclass builds and starts. */
+    protected void adopt(RaftServer server, AutoCloseable companion) {
+        run = new AsServer(server, companion);
     }
 
     public FileReplicationNode node() {

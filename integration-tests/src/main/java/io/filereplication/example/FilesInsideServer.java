@@ -4,6 +4,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
+import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -30,8 +31,19 @@ final class FilesInsideServer implements AutoCloseable {
     private final RaftServer server;
     private final RaftGroup group;
 
-    /** Starts the server, with all its data below {@code directory}. {@code settings} are further settings of Ratis. */
-    FilesInsideServer(RaftPeer self, RaftGroup group, Path directory, ClusterSecrets secrets, RaftProperties settings)
+    /**
+     * Starts the server, with all its data below {@code directory}.
+     *
+     * @param settings further settings of Ratis
+     * @param hasTls false in a running cluster without TLS, because all members must agree
+     */
+    FilesInsideServer(
+            RaftPeer self,
+            RaftGroup group,
+            Path directory,
+            ClusterSecrets secrets,
+            RaftProperties settings,
+            boolean hasTls)
             throws IOException, StorageException {
         this.group = group;
         this.stateMachine = new FilesInsideStateMachine(group.getGroupId());
@@ -54,15 +66,14 @@ final class FilesInsideServer implements AutoCloseable {
         RaftServerConfigKeys.Snapshot.setRetentionFileNum(properties, 2);
         RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(properties, true);
         Parameters parameters = new Parameters();
-        plugin = FileReplicationPlugin.newBuilder()
+        FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                 .setServerId(self.getId())
                 .setProperties(properties)
                 .setParameters(parameters)
                 .setSecrets(secrets)
-                .tlsFromSecret()
                 .addGroup(GroupSettings.of(group.getGroupId(), directory.resolve("files"))
-                        .withManifest(stateMachine.files()))
-                .build();
+                        .withManifest(stateMachine.files()));
+        plugin = (hasTls ? builder.tlsFromSecret() : builder).build();
         stateMachine.replicatedBy(plugin.group(group.getGroupId()));
         server = RaftServer.newBuilder()
                 .setServerId(self.getId())
@@ -77,7 +88,15 @@ final class FilesInsideServer implements AutoCloseable {
     }
 
     FileReplication files() {
-        return plugin.group(group.getGroupId()).files();
+        return group().files();
+    }
+
+    ReplicatedGroup group() {
+        return plugin.group(group.getGroupId());
+    }
+
+    RaftServer server() {
+        return server;
     }
 
     FilesInsideStateMachine stateMachine() {

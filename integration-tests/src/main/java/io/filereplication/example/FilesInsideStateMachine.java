@@ -199,22 +199,31 @@ final class FilesInsideStateMachine extends BaseStateMachine {
         if (newest != null && newest.getIndex() > files.appliedIndex()) {
             try (InputStream in = new BufferedInputStream(
                     Files.newInputStream(newest.getFile().getPath()))) {
-                loadSnapshot(in);
+                loadSnapshot(in, newest.getIndex());
             }
             setLastAppliedTermIndex(newest.getTermIndex());
         }
     }
 
-    /** Writes the count and the manifest. The manifest comes last, because it is read to the end of the file. */
+    /**
+     * Writes the count and the manifest. The manifest comes last, because it is read to the end of the file. A manifest without a history is
+     * empty and is left out, so that members without this library can still read the snapshot.
+     */
     private void writeSnapshot(OutputStream out) throws IOException {
         DataOutputStream data = new DataOutputStream(out);
         data.writeLong(rows.get());
-        files.writeSnapshot(data);
+        if (files.history() != null) {
+            files.writeSnapshot(data);
+        }
     }
 
-    private void loadSnapshot(InputStream in) throws IOException {
+    private void loadSnapshot(InputStream in, long index) throws IOException {
         long counted = new DataInputStream(in).readLong();
-        files.loadSnapshot(in);
+        if (in.available() > 0) {
+            files.loadSnapshot(in);
+        } else {
+            files.advanceTo(index); // The snapshot is older than the manifest's first entry.
+        }
         rows.set(counted);
     }
 

@@ -54,7 +54,7 @@ class FilesInsideIT {
     }
 
     private FilesInsideServer start(RaftPeer peer) throws Exception {
-        return new FilesInsideServer(peer, group, directory.resolve(peer.getId().toString()), secrets, settings);
+        return new FilesInsideServer(peer, group, directory.resolve(peer.getId().toString()), secrets, settings, true);
     }
 
     @Test

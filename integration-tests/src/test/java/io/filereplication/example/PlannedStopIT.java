@@ -171,7 +171,7 @@ class PlannedStopIT {
             List<FilesInsideServer> servers = new ArrayList<>();
             for (RaftPeer peer : peers) {
                 servers.add(closer.add(new FilesInsideServer(
-                        peer, group, directory.resolve(peer.getId().toString()), secrets, new RaftProperties())));
+                        peer, group, directory.resolve(peer.getId().toString()), secrets, new RaftProperties(), true)));
             }
             servers.forEach(server -> awaitCurrent(server.files()));
             FilesInsideServer outdated = awaitLeader(servers, PlannedStopIT::serverOf);

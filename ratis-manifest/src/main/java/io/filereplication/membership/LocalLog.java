@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
@@ -39,6 +40,8 @@ final class LocalLog {
     private final RaftServer.Division division;
     private final RaftLog log;
     private final Manifest manifest;
+    /** Caches a positive result of {@link #hadApplicationData}, which may read the disk. */
+    private volatile boolean hadData;
 
     private LocalLog(NodeId self, RaftServer.Division division, Manifest manifest) {
         this.self = self;
@@ -73,6 +76,26 @@ final class LocalLog {
     @Nullable
     UUID expectedHistory() {
         return LogHistory.upTo(log.getNextIndex() - 1, manifest, log);
+    }
+
+    /** Returns true if the log may have entries of an application from before the present term. A purged entry counts as one. */
+    boolean hadApplicationData() {
+        long term = division.getInfo().getCurrentTerm();
+        try {
+            for (long index = 0; !hadData && index < log.getNextIndex(); index++) {
+                LogEntryProto entry = log.get(index);
+                if (entry != null
+                        && (entry.getTerm() >= term
+                                || LogEntries.isEntry(
+                                        entry.getStateMachineLogEntry().getLogData()))) {
+                    break;
+                }
+                hadData = entry == null || entry.hasStateMachineLogEntry();
+            }
+            return hadData;
+        } catch (IOException | IllegalStateException | IllegalArgumentException e) {
+            return true; // The log is damaged or closed.
+        }
     }
 
     /** The last entry in the log or in the snapshot. */

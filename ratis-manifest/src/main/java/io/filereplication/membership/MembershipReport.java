@@ -63,6 +63,16 @@ public final class MembershipReport {
         if (enrollment != null) {
             roleProblem(enrollment).ifPresent(problems::add);
         }
+        List<NodeId> waitedFor = participation.withoutManifest();
+        if (!waitedFor.isEmpty()) {
+            problems.add(Code.AWAITING_GROUP
+                    .problem(
+                            "The files wait until every member has a manifest, because their first log entry would stop the others. "
+                                    + LogIdentity.names(waitedFor)
+                                    + " did not confirm one: start each with the manifest in its"
+                                    + " state machine. If none will ever run without it again, call forceFirstEntry()")
+                    .with("members", waitedFor));
+        }
         // Without these nodes, files have fewer copies than the list promises.
         Set<NodeId> absent = members.listedButNeverMembers(
                 id -> manifest.session(id) != null || peers.isOther(id) || manifest.history() == null);

@@ -21,8 +21,10 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -69,10 +71,17 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** True if the application may have given the plugin the id of a group of its own. */
     private final boolean mayBeForeignLog;
 
+    private final boolean isOfApplication;
+
     private final AtomicBoolean isRecordQueued = new AtomicBoolean();
 
     /** True once a member has reported the history of a manifest, which shows that the group's log is not foreign. */
     private volatile boolean hasMemberWithManifest;
+
+    /** The members whose last response came from a manifest, with or without a history. */
+    private final Set<NodeId> withManifest = ConcurrentHashMap.newKeySet();
+
+    private volatile boolean isFirstEntryForced;
 
     /** Only {@link #update} writes this field. */
     private volatile LogState state;
@@ -127,6 +136,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.witness = witness;
         this.managesMembers = enrollment != null;
         this.mayBeForeignLog = !managesMembers && !isOfApplication;
+        this.isOfApplication = isOfApplication;
         Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
@@ -182,7 +192,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /**
      * Returns true if this node may open its writer session. The leader of a foreign log would take this node's entries for its own, so only
-     * the leader opens the first session where that is possible.
+     * the leader opens the first session where that is possible. In an application's own group, the leader also has the newest members.
      */
     public boolean mayWrite() {
         if (!(state instanceof Open open)) {
@@ -190,10 +200,40 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
         LocalLog log = open.log();
         // A node that has lost its log must not wait for entries: in an idle group, only its session brings them.
+        if (isOfApplication) {
+            return !awaitsFirstEntry()
+                    || (log.isLeaderReady() && withoutManifest().isEmpty());
+        }
         return !mayBeForeignLog
                 || (hasMemberWithManifest && log.hasLeader() && host.manifest().stopped() == null)
                 || host.manifest().history() != null
                 || (host.manifest().stopped() == null && (log.isLeaderReady() || log.expectedHistory() != null));
+    }
+
+    private boolean awaitsFirstEntry() {
+        return isOfApplication
+                && !isFirstEntryForced
+                && !hasMemberWithManifest
+                && host.manifest().history() == null;
+    }
+
+    /**
+     * The members that hold back the first entry of a manifest inside an application's state machine, because that entry would stop an older
+     * build of the application. A group without data is new, and begins with a majority.
+     */
+    List<NodeId> withoutManifest() {
+        LocalLog log = state.log();
+        return awaitsFirstEntry() && log != null && log.hadApplicationData()
+                ? log.members().stream()
+                        .filter(id -> !id.equals(self) && !withManifest.contains(id))
+                        .sorted()
+                        .toList()
+                : List.of();
+    }
+
+    /** Lets this node write although members are {@link #withoutManifest}. Takes effect with the next periodic check. */
+    public void forceFirstEntry() {
+        isFirstEntryForced = true;
     }
 
     /** Returns true while this node waits for its first log entry. */
@@ -319,7 +359,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
         private void pollIfDue(LocalLog log) {
             long now = host.time().nanoTime();
-            Duration interval = log.hasLeader() ? IDLE_POLL : INTERVAL;
+            Duration interval = log.hasLeader() && !awaitsFirstEntry() ? IDLE_POLL : INTERVAL;
             boolean hasLostLeader = nextPollNanos - now > interval.toNanos();
             if (now - nextPollNanos >= 0 || hasLostLeader) {
                 nextPollNanos = now + (state.is(Kind.WAITING) && isStarting() ? BOOTSTRAP_POLL : interval).toNanos();
@@ -400,6 +440,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         public void onReply(NodeId member, MemberLog reply) {
             if (reply.history() != null && !reply.history().isEmpty()) {
                 hasMemberWithManifest = true;
+            }
+            if (reply.history() != null) {
+                withManifest.add(member);
+            } else {
+                withManifest.remove(member);
             }
             var unused = update(new LogState.Response(member, reply));
         }

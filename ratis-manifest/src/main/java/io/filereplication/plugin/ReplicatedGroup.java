@@ -92,6 +92,14 @@ public final class ReplicatedGroup {
         parts.raft().health().logFailed(cause);
     }
 
+    /**
+     * Lets a manifest inside your state machine write its first log entry, although some members have not confirmed that they have a manifest.
+     * <b>A member without one gets that entry as one of yours.</b> One call on any member is enough. Never blocks.
+     */
+    public void forceFirstEntry() {
+        parts.raft().participation().forceFirstEntry();
+    }
+
     GroupParts parts() {
         return parts;
     }
