@@ -8,6 +8,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Scheduler;
+import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -232,16 +233,16 @@ final class GroupBeside {
         for (RaftPeer member :
                 withRoles(configuration.getCurrentPeers(), configuration.getCurrentPeers(RaftPeerRole.LISTENER))) {
             // A configuration that is older than the plugin has no data stream addresses.
-            String address = addresses.addressOf(context.settings().addresses().stream()
+            RaftPeer named = context.settings().addresses().stream()
                     .filter(moved -> moved.getId().equals(member.getId()))
                     .findFirst()
-                    .orElse(member));
-            members.add(
-                    address == null
-                            ? member
-                            : RaftPeer.newBuilder(member)
-                                    .setDataStreamAddress(address)
-                                    .build());
+                    .orElse(member);
+            String address = addresses.addressOf(named);
+            members.add(RaftPeer.newBuilder(member)
+                    .setClientAddress(named.getClientAddress())
+                    .setAdminAddress(named.getAdminAddress())
+                    .setDataStreamAddress(address == null ? member.getDataStreamAddress() : address)
+                    .build());
         }
         Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
         for (RaftPeer member : members) {
@@ -304,7 +305,8 @@ final class GroupBeside {
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
             if (reply.getValue() instanceof Reply.Silent silent) {
                 return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("
-                        + silent.reason() + "): start that member, or remove it from that group");
+                        + silent.reason() + "): start that member. If it runs, check its admin address and its TLS."
+                        + " Remove it from that group only if it is gone for good");
             }
         }
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
@@ -376,6 +378,14 @@ final class GroupBeside {
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
         unhide(id, context.node().properties());
+        if (NodeChecks.raftDirectories(context.node().properties(), id).stream().noneMatch(Files::exists)) {
+            // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
+            File own = server.getDivision(ofApplication)
+                    .getRaftStorage()
+                    .getStorageDir()
+                    .getRoot();
+            Files.createDirectory(own.toPath().resolveSibling(id.getUuid().toString()));
+        }
         requireSuccess(server.groupManagement(GroupManagementRequest.newAdd(
                 ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false)));
     }

@@ -57,7 +57,11 @@ final class LocalServer {
 
     /** Returns the server's division of {@code group}, or null if the server does not serve the group. */
     RaftServer.@Nullable Division division(RaftGroupId group) {
-        RaftServer server = get();
+        return division(get(), group);
+    }
+
+    /** Waits until {@code server} has created the group. Returns null if that has failed, or the group was removed. */
+    static RaftServer.@Nullable Division division(@Nullable RaftServer server, RaftGroupId group) {
         try {
             return server == null ? null : server.getDivision(group);
         } catch (IOException e) {

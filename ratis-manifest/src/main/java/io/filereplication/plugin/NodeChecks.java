@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.FileReplicationConfigKeys.INSECURE_NETWORK_KEY;
+
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.tls.SecretTls;
@@ -16,6 +18,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -28,7 +31,6 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
-import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
@@ -56,13 +58,12 @@ final class NodeChecks {
     /** Checks that the properties do not name another Raft directory than {@code raft}, which this node will use. */
     static void raftDirectory(RaftProperties properties, Path raft) {
         String named = properties.get(RaftServerConfigKeys.STORAGE_DIR_KEY);
+        Path own = raft.toAbsolutePath().normalize();
+        Predicate<Path> isOwn =
+                directory -> directory.toAbsolutePath().normalize().equals(own);
         if (named != null
                 && !named.isEmpty()
-                && !raftDirectories(properties).stream()
-                        .allMatch(directory -> directory
-                                .toAbsolutePath()
-                                .normalize()
-                                .equals(raft.toAbsolutePath().normalize()))) {
+                && !raftDirectories(properties).stream().allMatch(isOwn)) {
             throw new IllegalArgumentException(
                     RaftServerConfigKeys.STORAGE_DIR_KEY + " is " + named
                             + ", but this node's Raft directory is " + raft
@@ -164,12 +165,16 @@ final class NodeChecks {
             return true;
         }
         if (raftDirectories(properties).stream().noneMatch(NodeChecks::hasGroups)) {
-            throw new IllegalArgumentException(RaftConfigKeys.Rpc.TYPE_KEY + " is '"
-                    + properties.get(RaftConfigKeys.Rpc.TYPE_KEY)
-                    + "', but then a follower may confirm log entries that it does not have: leave the setting out, or set it to "
-                    + SupportedRpcType.GRPC);
+            throw notGrpc(
+                    properties, "then a follower may confirm log entries that it does not have", "set it to GRPC");
         }
         return false;
+    }
+
+    private static IllegalArgumentException notGrpc(RaftProperties properties, String reason, String alternative) {
+        String key = RaftConfigKeys.Rpc.TYPE_KEY;
+        return new IllegalArgumentException(key + " is '" + properties.get(key) + "', but " + reason
+                + ": leave the setting out, or " + alternative);
     }
 
     /** Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors reply for Ratis. */
@@ -184,11 +189,8 @@ final class NodeChecks {
      */
     static void shipsSnapshots(RaftProperties properties, Parameters parameters) {
         if (!isOnGrpc(properties, parameters)) {
-            throw new IllegalArgumentException(
-                    RaftConfigKeys.Rpc.TYPE_KEY + " is '"
-                            + properties.get(RaftConfigKeys.Rpc.TYPE_KEY) + "', but shipSnapshots() works only with "
-                            + SupportedRpcType.GRPC
-                            + " or another type whose factory is a GrpcFactory: leave the setting out, or do not call shipSnapshots()");
+            String reason = "shipSnapshots() works only with GRPC or another type whose factory is a GrpcFactory";
+            throw notGrpc(properties, reason, "do not call shipSnapshots()");
         }
         OwnTransfer.switchOffRatis(properties);
     }
@@ -269,7 +271,7 @@ final class NodeChecks {
         if (!exposed.isEmpty() && TlsFiles.configurations(parameters).findAny().isPresent()) {
             throw new IllegalArgumentException("Node " + listening.getId() + " would listen at " + exposed.get(0)
                     + " without mutual TLS: set a mutual TlsConf for gRPC and for the data stream in the Parameters, or none"
-                    + " for TLS from the secret, or set " + FileReplicationConfigKeys.INSECURE_NETWORK_KEY
+                    + " for TLS from the secret, or set " + INSECURE_NETWORK_KEY
                     + " if the network is trusted");
         }
         return !exposed.isEmpty();
@@ -278,10 +280,8 @@ final class NodeChecks {
     /** Checks that TLS from the secret would protect every port, and would replace no TLS of the application. */
     static void secretTls(RaftProperties properties, Parameters parameters) {
         if (!isOnGrpc(properties, parameters)) {
-            throw new IllegalArgumentException(RaftConfigKeys.Rpc.TYPE_KEY + " is '"
-                    + properties.get(RaftConfigKeys.Rpc.TYPE_KEY) + "', but TLS from the secret works only with "
-                    + SupportedRpcType.GRPC + ": leave the setting out, or set "
-                    + FileReplicationConfigKeys.INSECURE_NETWORK_KEY + " and use no TLS if the network is trusted");
+            String insecure = "set " + INSECURE_NETWORK_KEY + " and use no TLS if the network is trusted";
+            throw notGrpc(properties, "TLS from the secret works only with GRPC", insecure);
         }
         if (TlsFiles.configurations(parameters).anyMatch(conf -> !SecretTls.made(conf))) {
             throw new IllegalArgumentException(
@@ -330,18 +330,14 @@ final class NodeChecks {
                 "data stream address",
                 listening.getDataStreamAddress(),
                 NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
-        // Ratis opens these two ports only if they differ from the main port. By default it opens them on every
-        // interface.
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
-        int adminPort = GrpcConfigKeys.Admin.port(properties);
-        if (adminPort > 0 && adminPort != raftPort) {
-            String address = listenAddress(GrpcConfigKeys.Admin.host(properties), adminPort);
-            ports.add(new Port("admin address", address, either(GrpcConfigKeys.Admin.tlsConf(parameters), grpc)));
-        }
-        int clientPort = GrpcConfigKeys.Client.port(properties);
-        if (clientPort > 0 && clientPort != raftPort) {
-            String address = listenAddress(GrpcConfigKeys.Client.host(properties), clientPort);
-            ports.add(new Port("client address", address, either(GrpcConfigKeys.Client.tlsConf(parameters), grpc)));
+        for (GrpcRole role : GrpcRole.values()) {
+            int port = role.ownPort(properties, raftPort);
+            if (port > 0) {
+                String what = role == GrpcRole.ADMIN ? "admin address" : "client address";
+                TlsConf tls = either(parameters.get(role.tlsKey, TlsConf.class), grpc);
+                ports.add(new Port(what, listenAddress(properties.getTrimmed(role.hostKey), port), tls));
+            }
         }
         return ports;
     }

@@ -22,7 +22,9 @@ import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Log;
+import org.apache.ratis.server.RaftServerConfigKeys.Write;
+import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
@@ -127,16 +129,25 @@ record ReplicationSettings(
         return new Limits(node, eachPeer);
     }
 
-    /** Keeps the writer's log entries below the limit of this server. */
+    /** Keeps the writer's log entries below each limit of this server. */
     private static WriterSettings readWriter(RaftProperties properties) {
+        long queue = Log.queueByteLimit(properties).getSize();
+        long pending = Write.byteLimit(properties).getSize() & -SizeInBytes.ONE_MB.getSize(); // Ratis rounds down
+        long limit = entryLimit(
+                Log.Appender.BUFFER_BYTE_LIMIT_KEY,
+                Log.Appender.bufferByteLimit(properties).getSize());
+        limit = Math.min(limit, queue == 0 ? limit : entryLimit(Log.QUEUE_BYTE_LIMIT_KEY, queue));
+        limit = Math.min(limit, entryLimit(Write.BYTE_LIMIT_KEY, pending));
         WriterSettings defaults = WriterSettings.defaults();
-        long limit =
-                RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties).getSize();
-        if (limit < MIN_ENTRY_LIMIT) {
-            throw new IllegalArgumentException(RaftServerConfigKeys.Log.Appender.BUFFER_BYTE_LIMIT_KEY + " is " + limit
-                    + ", but log entries of the manifest need " + MIN_ENTRY_LIMIT + ": raise it");
-        }
         return defaults.withEntryBytes((int) Math.min(defaults.maxEntryBytes(), limit - MIN_ENTRY_LIMIT / 2));
+    }
+
+    private static long entryLimit(String key, long bytes) {
+        if (bytes < MIN_ENTRY_LIMIT) {
+            throw new IllegalArgumentException(
+                    key + " is " + bytes + ", but log entries of the manifest need " + MIN_ENTRY_LIMIT + ": raise it");
+        }
+        return bytes;
     }
 
     private static Duration duration(TimeDuration value) {

@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.LocalServer.division;
+
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
@@ -39,10 +41,12 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Log.Appender;
 import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
+import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -65,7 +69,7 @@ final class SetupCheck {
 
     /** The settings that the plugin relies on, with Ratis's defaults. */
     private static final Map<String, Boolean> SHARED_SETTINGS = Map.of(
-            RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY, true,
+            Appender.INSTALL_SNAPSHOT_ENABLED_KEY, true,
             RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, true,
             RaftServerConfigKeys.Log.ASYNC_FLUSH_ENABLED_KEY, false,
             RaftServerConfigKeys.Log.UNSAFE_FLUSH_ENABLED_KEY, false,
@@ -270,13 +274,17 @@ final class SetupCheck {
                         + SAME_PROPERTIES);
             }
         });
-        if (!shipsSnapshots
-                && !fileGroups.withFilesBeside().isEmpty()
-                && !RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(server.getProperties())) {
-            findings.doubts.add(
-                    RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY
-                            + " is false, so a member that is behind a purged log of the file group cannot catch up: call"
-                            + " shipSnapshots() on the plugin's builder, which leaves your own transfer in charge of your group");
+        if (!shipsSnapshots && !fileGroups.withFilesBeside().isEmpty()) {
+            String stuck = ", so a member that is behind a purged log of the file group cannot catch up: ";
+            SizeInBytes message = GrpcConfigKeys.messageSizeMax(properties, ignored -> {});
+            if (!Appender.installSnapshotEnabled(server.getProperties())) {
+                findings.doubts.add(
+                        Appender.INSTALL_SNAPSHOT_ENABLED_KEY + " is false" + stuck
+                                + "call shipSnapshots() on the plugin's builder, which leaves your own transfer in charge of your group");
+            } else if (Appender.snapshotChunkSizeMax(properties).getSize() >= message.getSize()) {
+                findings.doubts.add(Appender.SNAPSHOT_CHUNK_SIZE_MAX_KEY + " does not fit into a message of " + message
+                        + stuck + "lower it, or raise " + GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY);
+            }
         }
         if (shipsSnapshots && !hasRegistry && !server.getGroupIds().iterator().hasNext()) {
             findings.doubts.add(
@@ -305,20 +313,10 @@ final class SetupCheck {
         }
         boolean servesTls = NettyConfigKeys.DataStream.Server.tlsConf(parameters) != null;
         if (servesTls != (NettyConfigKeys.DataStream.Client.tlsConf(parameters) != null)) {
-            findings.doubts.add("Only the " + (servesTls ? "server" : "client")
+            findings.mistakes.add("Only the " + (servesTls ? "server" : "client")
                     + " of the data stream has TLS, so members with these settings cannot connect to each other: call"
                     + " NettyConfigKeys.DataStream." + (servesTls ? "Client" : "Server")
                     + ".setTlsConf(parameters, conf)");
-        }
-    }
-
-    /** Waits until the server has created the group. Returns null if that has failed, or the group was removed. */
-    private RaftServer.@Nullable Division division(RaftServer server, RaftGroupId id) {
-        try {
-            return server.getDivision(id);
-        } catch (IOException e) {
-            LOG.debug("{}: group {} is not served", self, id, e);
-            return null;
         }
     }
 
@@ -356,7 +354,7 @@ final class SetupCheck {
             return false;
         }
         Findings ofGroup = new Findings();
-        checkAddresses(server, division.getGroup(), files.context().settings().addresses(), ofGroup);
+        checkAddresses(server, division.getGroup(), files, ofGroup);
         findings.addAll(ofGroup);
         return hasServerMistake || !ofGroup.mistakes.isEmpty();
     }
@@ -388,11 +386,7 @@ final class SetupCheck {
                                     : ""));
         }
         if (group.getPeers().size() > 1) {
-            checkAddresses(
-                    server,
-                    group,
-                    files == null ? List.of() : files.context().settings().addresses(),
-                    findings);
+            checkAddresses(server, group, files, findings);
         }
         // The directories of a server with another storage setting were not listed, so its groups may be old.
         boolean isNew =
@@ -402,9 +396,10 @@ final class SetupCheck {
         return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper || hasCheckpoints);
     }
 
-    /** {@code ofSettings} takes precedence over the addresses in the group's configuration. */
-    private void checkAddresses(
-            RaftServer server, RaftGroup group, Collection<RaftPeer> ofSettings, Findings findings) {
+    /** The addresses in the settings of {@code files} take precedence over those in the group's configuration. */
+    private void checkAddresses(RaftServer server, RaftGroup group, @Nullable GroupParts files, Findings findings) {
+        Collection<RaftPeer> ofSettings =
+                files == null ? List.of() : files.context().settings().addresses();
         Map<String, RaftPeerId> owners = new HashMap<>();
         List<RaftPeerId> othersWithout = new ArrayList<>();
         for (RaftPeer configured : group.getPeers()) {
@@ -415,6 +410,16 @@ final class SetupCheck {
                     .orElse(configured);
             String address = addresses.addressOf(member);
             boolean isSelf = id.equals(server.getId());
+            if (isSelf && files != null) {
+                checkRole(GrpcRole.CLIENT, member.getClientAddress(), member, true, findings);
+                // Without a group beside, only a change of members needs this service.
+                checkRole(
+                        GrpcRole.ADMIN,
+                        member.getAdminAddress(),
+                        member,
+                        files.raft().isBeside(),
+                        findings);
+            }
             if (address == null && isSelf) {
                 findings.mistakes.add("Peer " + id + " has no data stream address in group " + group.getGroupId()
                         + ", so no member can fetch files from it: " + NAME_ADDRESSES);
@@ -441,6 +446,20 @@ final class SetupCheck {
                     othersWithout.size() == group.getPeers().size() - 1,
                     "This server knows no data stream address of " + othersWithout + " in group " + group.getGroupId()
                             + ", and cannot fetch files from there: " + NAME_ADDRESSES);
+        }
+    }
+
+    /** Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the Raft address. */
+    private void checkRole(
+            GrpcRole role, @Nullable String published, RaftPeer member, boolean isNeeded, Findings findings) {
+        int port = role.ownPort(properties, GrpcConfigKeys.Server.port(properties));
+        if (port > 0 && (published == null || published.isEmpty() || published.equals(member.getAddress()))) {
+            findings.add(
+                    isNeeded,
+                    role.portKey + " is " + port + ", but peer " + self
+                            + " has no address with this port, so the members cannot call it: call "
+                            + (role == GrpcRole.ADMIN ? "setAdminAddress" : "setClientAddress")
+                            + " on each RaftPeer. If the group has run before, also pass these peers to GroupSettings.withAddresses");
         }
     }
 

@@ -76,7 +76,7 @@ public final class TlsProbe {
         this.secretTls = SecretTls.in(parameters);
         this.nanoTime = nanoTime;
         boolean hasTls =
-                GrpcConfigKeys.TLS.conf(parameters) != null || GrpcConfigKeys.Client.tlsConf(parameters) != null;
+                GrpcConfigKeys.TLS.conf(parameters) != null || GrpcConfigKeys.Server.tlsConf(parameters) != null;
         this.own = secretTls != null ? Kind.SECRET : hasTls ? Kind.CERTIFICATES : Kind.NONE;
     }
 

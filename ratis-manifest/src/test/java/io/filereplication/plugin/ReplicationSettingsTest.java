@@ -86,6 +86,7 @@ class ReplicationSettingsTest {
         "file.replication.bandwidth.out, 0",
         "file.replication.bandwidth.out.per-peer, 0",
         "raft.server.log.appender.buffer.byte-limit, 1000",
+        "raft.server.log.queue.byte-limit, 1000",
     })
     void rejectsValuesThatLetNothingThrough(String key, String value) {
         RaftProperties properties = new RaftProperties();

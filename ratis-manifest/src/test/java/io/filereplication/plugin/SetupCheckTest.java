@@ -70,6 +70,7 @@ class SetupCheckTest {
     private RaftPeer self = peer("n1");
     private RaftPeer other = peer("n2");
     private Consumer<FileReplicationPlugin.Builder> pluginChange = builder -> {};
+    private boolean shipsSnapshots = true;
     private Parameters parameters;
     private FileReplicationPlugin plugin;
 
@@ -134,8 +135,10 @@ class SetupCheckTest {
                 .setServerId(self.getId())
                 .setProperties(properties)
                 .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of("test", new byte[32]))
-                .shipSnapshots();
+                .setSecrets(ClusterSecrets.of("test", new byte[32]));
+        if (shipsSnapshots) {
+            ofPlugin.shipSnapshots();
+        }
         pluginChange.accept(ofPlugin);
         plugin = ofPlugin.build();
         opened.add(plugin);
@@ -210,6 +213,61 @@ class SetupCheckTest {
         assertRejected(
                 server -> {},
                 "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + port(self.getDataStreamAddress()));
+    }
+
+    @Test
+    void rejectsTlsOnOneSideOfTheDataStream() {
+        assertRejected(
+                server -> NettyConfigKeys.DataStream.Client.setTlsConf(parameters, new TlsConf.Builder().build()),
+                "Only the client of the data stream has TLS",
+                "DataStream.Server.setTlsConf");
+    }
+
+    private void addFilesBeside() {
+        pluginChange = builder -> builder.addGroupBeside(GroupSettings.of(GROUP, directory.resolve("files")));
+    }
+
+    private void withRegistry(RaftServer.Builder server) {
+        server.setStateMachineRegistry(plugin.registry(id -> new BaseStateMachine()));
+    }
+
+    @Test
+    void rejectsClientAndAdminPortsThatThePeerDoesNotName() {
+        GrpcConfigKeys.Client.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Client.setPort(properties, FreePorts.next());
+        GrpcConfigKeys.Admin.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Admin.setPort(properties, FreePorts.next());
+        addFilesBeside();
+
+        assertRejected(
+                this::withRegistry,
+                "raft.grpc.client.port is " + GrpcConfigKeys.Client.port(properties),
+                "setClientAddress",
+                "setAdminAddress",
+                "GroupSettings.withAddresses");
+    }
+
+    @Test
+    void warnsOfSnapshotChunksThatNoMessageHolds() throws Exception {
+        shipsSnapshots = false;
+        properties.set(GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY, "8MB");
+        addFilesBeside();
+
+        start(this::withRegistry);
+
+        assertThat(logged())
+                .contains("WARN", "snapshot.chunk.size.max does not fit", "raise raft.grpc.message.size.max");
+    }
+
+    @Test
+    void warnsThatTheFileGroupGetsNoSnapshots() throws Exception {
+        shipsSnapshots = false;
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+        addFilesBeside();
+
+        start(this::withRegistry);
+
+        assertThat(logged()).contains("WARN", "install.snapshot.enabled is false", "shipSnapshots()");
     }
 
     @Test
@@ -374,14 +432,12 @@ class SetupCheckTest {
         start(server -> {
             server.setProperties(copiedTooEarly);
             RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> null);
-            NettyConfigKeys.DataStream.Client.setTlsConf(parameters, new TlsConf.Builder().build());
         });
 
         assertThat(logged())
                 .contains(
                         "install.snapshot.enabled is true in the server, but false in the plugin",
                         "setServerApiResolver before",
-                        "DataStream.Server.setTlsConf",
                         "have the same data stream address",
                         NettyConfigKeys.DataStream.HOST_KEY + " to 127.0.0.2")
                 .doesNotContain("ERROR");
