@@ -188,16 +188,18 @@ public interface FileChange extends AutoCloseable {
      * 30 s, for example on a full disk, the method returns anyway. Nor does it wait for a file that a later change has replaced or deleted.
      * Use {@link FileReplication#awaitLocal} to wait for the files.
      *
-     * @return the entries of the put files, in the order of the calls
+     * @return the entries of the put files directly after this change, in the order of the calls
      * @throws TooFewCopiesException if too few voters can hold the bytes. The change had no effect
      * @throws ChangeRefusedException if the change was rejected. It had no effect
-     * @throws OutcomeUnknownException if the outcome is not known yet
+     * @throws OutcomeUnknownException if the outcome is not known yet. Also if the change has taken effect, but this node has skipped it with a
+     *     snapshot that no longer shows its entries
+     * @throws InterruptedException the change is then cancelled; see {@link FileReplication}
      */
     List<FileEntry> commit() throws IOException, StorageException, InterruptedException;
 
     /**
      * Like {@link #commit}, but does not wait for the result. Blocks while the put files are made durable on this node, and while too many
-     * changes of this node are pending.
+     * changes of this node are pending. The future can be cancelled; see {@link FileReplication}.
      */
     CompletableFuture<List<FileEntry>> commitAsync();
 

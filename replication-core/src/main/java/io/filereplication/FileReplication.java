@@ -32,6 +32,10 @@ import org.jspecify.annotations.Nullable;
  * <p><b>Errors:</b> {@link ChangeRefusedException} means that the change had no effect. {@link OutcomeUnknownException} means
  * that the outcome is not known yet. {@link StorageException} reports a problem with this node's disk.
  *
+ * <p><b>Cancelling:</b> to give up a put, a delete or a commit, cancel its future or interrupt its blocking call. The change has no effect unless
+ * this node has already sent it to the log. If so, it may still take effect, with the usual durability, but never after a change that this node
+ * begins later. A cancelled future does not tell which case applies. A cancelled {@link #registerTreeAsync} finishes the files that it has begun.
+ *
  * <p>A program may implement this interface in its tests. Methods that later versions add have defaults.
  */
 public interface FileReplication {

@@ -485,7 +485,7 @@ public class InMemoryFileReplication implements FileReplication {
         List<FileEntry> entries;
         Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
         synchronized (this) {
-            Map<FilePath, FileEntry> present = present(change);
+            Map<FilePath, FileEntry> present = Writer.entriesOf(change, manifest);
             Outcome outcome = applyToManifest(change);
             if (outcome != Outcome.DONE) {
                 throw draft.rejection(outcome, present, manifest);
@@ -563,23 +563,11 @@ public class InMemoryFileReplication implements FileReplication {
         return new Switched(published, replaced, removed);
     }
 
-    private Map<FilePath, FileEntry> present(Change change) {
-        Map<FilePath, FileEntry> present = new LinkedHashMap<>();
-        Stream.concat(
-                        change.deletes().stream().map(Change.Delete::path),
-                        change.puts().stream().map(Change.Put::path))
-                .map(manifest::get)
-                .filter(Objects::nonNull)
-                .forEach(entry -> present.put(entry.path(), entry));
-        return present;
-    }
-
-    private final class InMemoryChange implements FileChange {
-        private final ChangeDraft draft = new ChangeDraft();
+    private final class InMemoryChange extends ChangeDraft {
         private final Map<FilePath, Content> puts = new LinkedHashMap<>();
 
         private FileChange add(FilePath path, Content content, Instant createdAt, Attributes attributes) {
-            draft.put(path, content.digests().whole(), content.bytes().size(), createdAt, attributes);
+            recordPut(path, content.digests().whole(), content.bytes().size(), createdAt, attributes);
             puts.put(path, content);
             return this;
         }
@@ -587,7 +575,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
             try (SeekableByteChannel channel = Files.newByteChannel(source)) {
-                draft.requireNew(path);
+                requireNew(path);
                 return add(path, Content.read(PutSource.of(source, channel)), clock.instant(), attributes);
             }
         }
@@ -595,13 +583,13 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
                 throws IOException, StorageException {
-            draft.requireNew(path);
+            requireNew(path);
             return add(path, Content.read(PutSource.of(path, source)), clock.instant(), attributes);
         }
 
         @Override
         public NewFile create(FilePath path, long sizeHint) {
-            draft.requireNew(path);
+            requireNew(path);
             return new NewFile() {
                 /** Null after the end. */
                 private @Nullable List<ByteString> pieces = new ArrayList<>();
@@ -620,7 +608,7 @@ public class InMemoryFileReplication implements FileReplication {
 
                 @Override
                 public Sha256 finish(Attributes attributes) {
-                    draft.requireNew(path);
+                    requireNew(path);
                     Content content = Content.of(ByteString.copyFrom(pieces()));
                     close();
                     add(path, content, clock.instant(), attributes);
@@ -636,7 +624,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange register(FilePath path, Attributes attributes) throws StorageException {
-            draft.requireNew(path);
+            requireNew(path);
             FileEntry registered = get(path);
             Content content = registered == null ? null : find(registered);
             if (content == null) {
@@ -649,7 +637,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange restore(DeletedFile file) throws StorageException {
             FileEntry entry = file.entry();
-            draft.requireNew(entry.path());
+            requireNew(entry.path());
             Earlier earlier;
             synchronized (InMemoryFileReplication.this) {
                 earlier = deleted.get(Key.of(entry));
@@ -662,41 +650,41 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-            draft.requireNew(entry.path());
+            requireNew(entry.path());
             Content content = Content.read(new PutSource(copy, entry.sizeBytes(), copied -> {}));
             if (!content.digests().whole().equals(entry.sha256())) {
-                throw ChangeDraft.otherContent(entry, content.digests().whole());
+                throw otherContent(entry, content.digests().whole());
             }
             return addRestored(entry, content);
         }
 
         private FileChange addRestored(FileEntry entry, Content content) {
-            draft.restore(entry, entry.path());
+            recordRestore(entry, entry.path());
             puts.put(entry.path(), content);
             return this;
         }
 
         @Override
         public FileChange copy(FileEntry source, FilePath target, Attributes attributes) throws IOException {
-            draft.requireNew(target);
+            requireNew(target);
             puts.put(target, contentOf(source));
-            draft.copy(source, target, clock.instant(), attributes);
+            recordCopy(source, target, clock.instant(), attributes);
             return this;
         }
 
         @Override
         public FileChange move(FileEntry source, FilePath target) throws IOException {
-            draft.requireNew(target);
-            draft.requireMovable(source);
+            requireNew(target);
+            requireMovable(source);
             puts.put(target, contentOf(source));
-            draft.move(source, target);
+            recordMove(source, target);
             return this;
         }
 
         @Override
         public FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
                 throws IOException {
-            draft.requireParts(target, parts);
+            requireParts(target, parts);
             ByteString bytes = ByteString.EMPTY;
             for (FileEntry part : parts) {
                 bytes = bytes.concat(contentOf(part).bytes());
@@ -707,55 +695,25 @@ public class InMemoryFileReplication implements FileReplication {
         private Content contentOf(FileEntry source) throws ChangeRefusedException {
             Content content = find(source);
             if (content == null) {
-                throw ChangeDraft.gone(source, get(source.path()));
+                throw gone(source, get(source.path()));
             }
             return content;
         }
 
         @Override
-        public FileChange attributes(FilePath path, Attributes attributes) {
-            draft.attributes(path, attributes);
-            return this;
-        }
-
-        @Override
-        public FileChange delete(FilePath path) {
-            draft.delete(path);
-            return this;
-        }
-
-        @Override
-        public FileChange expect(FilePath path, @Nullable FileEntry present) {
-            draft.expect(path, present);
-            return this;
-        }
-
-        @Override
-        public FileChange attach(byte[] bytes) {
-            draft.attach(bytes);
-            return this;
-        }
-
-        @Override
-        public FileChange copies(int least) {
-            ChangeDraft.requireCopies(least);
-            return this;
-        }
-
-        @Override
         public List<FileEntry> commit() throws IOException {
-            return apply(draft, draft.commit(manifest, clock.instant()), puts);
+            return apply(this, toChange(manifest, clock.instant()), puts);
         }
 
         @Override
         public CompletableFuture<List<FileEntry>> commitAsync() {
-            Change change = draft.commit(manifest, clock.instant());
-            return done(() -> apply(draft, change, puts));
+            Change change = toChange(manifest, clock.instant());
+            return done(() -> apply(this, change, puts));
         }
 
         @Override
         public void close() {
-            var unused = draft.close();
+            var unused = end();
         }
     }
 }

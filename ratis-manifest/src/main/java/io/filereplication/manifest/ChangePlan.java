@@ -7,11 +7,14 @@ import io.filereplication.NodeId;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.DeleteProto;
 import io.filereplication.manifest.proto.ManifestProtocol.PutProto;
+import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
-import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -26,10 +29,10 @@ final class ChangePlan {
     private final ChangeProto change;
     private final boolean single;
     private final List<Edit> edits;
-    /** The planned edits by path. Empty for a change of one operation, as is {@link #named}. */
+    /** The planned edits by path. Empty for a change of one operation. */
     private final NavigableMap<FilePath, Edit> planned;
 
-    private final Set<FilePath> named;
+    private final Collection<FilePath> named;
     private boolean conflict;
     private boolean newContent;
 
@@ -47,7 +50,7 @@ final class ChangePlan {
         this.edits = edits;
         this.single = operations(change) == 1;
         this.planned = single ? Collections.emptyNavigableMap() : new TreeMap<>();
-        this.named = single ? Set.of() : new HashSet<>();
+        this.named = single ? new ArrayList<>(1) : new HashSet<>();
     }
 
     static int operations(ChangeProto change) {
@@ -75,6 +78,13 @@ final class ChangePlan {
             return Outcome.CONFLICT;
         }
         return newContent && change.getRound() != round ? Outcome.EXPIRED : Outcome.DONE;
+    }
+
+    /** Returns the entries that the paths of the change have now. */
+    Map<FilePath, FileEntry> present() {
+        Map<FilePath, FileEntry> present = new HashMap<>();
+        named.forEach(path -> present.computeIfAbsent(path, entries::get));
+        return present;
     }
 
     private void plan(Change.Delete delete) {
@@ -109,7 +119,7 @@ final class ChangePlan {
 
     /** Returns the current entry of a path that the change names for the first time. */
     private @Nullable FileEntry lookUp(FilePath path, Change.@Nullable Expected expected) {
-        if (!single && !named.add(path)) {
+        if (!named.add(path)) {
             throw new IllegalArgumentException("A change names " + path + " twice");
         }
         FileEntry before = entries.get(path);

@@ -62,6 +62,9 @@ public final class Manifest implements ManifestView {
 
     private volatile boolean midChange;
     private final List<SessionWatch> watches = new CopyOnWriteArrayList<>();
+    /** The effects of the log entry whose watches are running, or null. */
+    private volatile ManifestState.@Nullable Effects watching;
+
     private volatile ManifestState state = new ManifestState();
     /** Entries that are in the heap before the first snapshot is loaded. */
     private volatile Iterable<FileEntry> published = List.of();
@@ -123,6 +126,24 @@ public final class Manifest implements ManifestView {
         watches.add(new SessionWatch(node, changed));
     }
 
+    private boolean isWatched(@Nullable NodeId node) {
+        for (SessionWatch watch : watches) {
+            if (watch.node().equals(node)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /**
+     * Returns, for each change of the log entry at {@code index}, the entries of its paths directly after that change. Only the {@linkplain
+     * #watchSession watch} of that log entry gets them, and every other call returns null. Internal: not for applications.
+     */
+    public @Nullable List<Map<FilePath, FileEntry>> entriesAfterChanges(long index) {
+        ManifestState.Effects effects = watching;
+        return effects != null && effects.index() == index ? effects.present() : null;
+    }
+
     /** Like {@link #apply(long, ByteString)}. Reads the remaining bytes of the buffer, and does not change its position. */
     public ApplyOutcome apply(long index, ByteBuffer entry) {
         return apply(index, UnsafeByteOperations.unsafeWrap(entry.duplicate()));
@@ -150,26 +171,28 @@ public final class Manifest implements ManifestView {
         if (index <= target.appliedIndex()) {
             return new ApplyOutcome.Applied(reply(target, writer), List.of());
         }
-        List<ManifestState.Applied> changes = new ArrayList<>();
-        List<ByteString> application = new ArrayList<>();
+        ManifestState.Effects effects = new ManifestState.Effects(
+                index, new ArrayList<>(), new ArrayList<>(), isWatched(writer) ? new ArrayList<>() : null);
         if (entry != null && writer != null && entry.getFormat() >= 1 && entry.getFormat() <= target.enabledFormat()) {
             midChange = LogEntries.hasSeveralPaths(entry);
-            boolean hadEffect = target.apply(index, writer, entry, changes, application);
+            boolean hadEffect = target.apply(index, writer, entry, effects);
             counters.count(hadEffect ? target.session(writer) : null);
         } else {
             unreadable(index);
         }
         counters.entryApplied(index);
-        for (ManifestState.Applied change : changes) {
+        for (ManifestState.Applied change : effects.changes()) {
             announce(change);
         }
         midChange = false;
         // Must come last: a thread that sees the new index can rely on the listeners having been called.
         advance(target, index);
         if (writer != null) {
+            watching = effects;
             watched(writer);
+            watching = null;
         }
-        return new ApplyOutcome.Applied(reply(target, writer), application);
+        return new ApplyOutcome.Applied(reply(target, writer), effects.application());
     }
 
     /** Stops the manifest. Nothing is applied from now on. */

@@ -111,17 +111,15 @@ final class ManifestState {
     /**
      * Applies {@code entry} of {@code node} as the log entry at {@code index}. This build must understand the entry.
      *
-     * @param changes receives the changes that took effect, in order
-     * @param application receives the application's bytes of each change that took effect
      * @return true if the entry had an effect; a late or repeated entry has none
      */
-    boolean apply(long index, NodeId node, LogEntryProto entry, List<Applied> changes, List<ByteString> application) {
+    boolean apply(long index, NodeId node, LogEntryProto entry, Effects effects) {
         if (entry.hasOpen()) {
             return open(index, node, entry.getOpen());
         }
         begunIndex = index;
         try {
-            return change(index, node, entry.getChanges(), changes, application);
+            return change(index, node, entry.getChanges(), effects);
         } finally {
             writtenIndex = index;
         }
@@ -148,6 +146,19 @@ final class ManifestState {
     /** A change that took effect, and the position of its first operation. */
     record Applied(Lsn at, List<Edit> edits) {}
 
+    /**
+     * Receives the effects of the log entry at {@code index}.
+     *
+     * @param changes the changes that took effect, in order
+     * @param application the application's bytes of each change that took effect
+     * @param present for each change, the entries of its paths directly after it; null if nobody needs them
+     */
+    record Effects(
+            long index,
+            List<Applied> changes,
+            List<ByteString> application,
+            @Nullable List<Map<FilePath, FileEntry>> present) {}
+
     private boolean open(long index, NodeId node, OpenProto open) {
         Session replaced = sessions.get(node);
         UUID process = LogEntries.process(open);
@@ -168,8 +179,7 @@ final class ManifestState {
         return true;
     }
 
-    private boolean change(
-            long index, NodeId node, ChangesProto entry, List<Applied> changes, List<ByteString> application) {
+    private boolean change(long index, NodeId node, ChangesProto entry, Effects effects) {
         Session session = sessions.get(node);
         if (session == null || session.epoch() != entry.getEpoch() || session.sequence() + 1 != entry.getSequence()) {
             return false;
@@ -178,15 +188,19 @@ final class ManifestState {
         int ordinal = 0;
         for (ChangeProto change : entry.getChangesList()) {
             List<Edit> planned = new ArrayList<>(1);
-            Outcome outcome = new ChangePlan(entries, round(), node, change, planned).decide(index, ordinal);
+            ChangePlan plan = new ChangePlan(entries, round(), node, change, planned);
+            Outcome outcome = plan.decide(index, ordinal);
             if (outcome == Outcome.DONE) {
                 for (Edit edit : planned) {
                     write(index, edit);
                 }
-                changes.add(new Applied(new Lsn(index, ordinal), planned));
+                effects.changes().add(new Applied(new Lsn(index, ordinal), planned));
                 if (!change.getApplication().isEmpty()) {
-                    application.add(change.getApplication());
+                    effects.application().add(change.getApplication());
                 }
+            }
+            if (effects.present() != null) {
+                effects.present().add(plan.present());
             }
             outcomes.write(outcome.code());
             ordinal += change.getDeletesCount() + change.getPutsCount();

@@ -23,8 +23,11 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** The operations of a {@link FileChange} before its commit, without the bytes. Has the rules that all implementations share. Not for programs. Not thread-safe. */
-public final class ChangeDraft {
+/**
+ * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A subclass has the bytes. Not for
+ * programs. Not thread-safe.
+ */
+public abstract class ChangeDraft implements FileChange {
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
     static final long NO_ROUND = 0;
 
@@ -41,13 +44,15 @@ public final class ChangeDraft {
 
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
     private ByteString application = ByteString.EMPTY;
+    /** 0 unless the caller has set the write quorum. */
+    private int copies;
     /** True after a commit or a close. */
     private boolean ended;
 
     private record Put(Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {}
 
     /** Throws unless the change can still put {@code path}. Call this before the bytes are copied. */
-    public void requireNew(FilePath path) {
+    protected void requireNew(FilePath path) {
         Objects.requireNonNull(path, "path");
         requireOpen();
         if (puts.containsKey(path) || deletes.contains(path)) {
@@ -56,14 +61,14 @@ public final class ChangeDraft {
     }
 
     /** Throws unless the change can still move {@code source}. */
-    public void requireMovable(FileEntry source) {
+    protected void requireMovable(FileEntry source) {
         if (moved.contains(source.path()) || deletes.contains(source.path())) {
             throw twice(source.path());
         }
     }
 
     /** Throws unless the change can still put {@code target} from these parts. */
-    public void requireParts(FilePath target, List<FileEntry> parts) {
+    protected void requireParts(FilePath target, List<FileEntry> parts) {
         requireNew(target);
         if (parts.size() > FileChange.MAX_PARTS) {
             throw new IllegalArgumentException(target + " has " + parts.size() + " parts, but at most "
@@ -81,12 +86,12 @@ public final class ChangeDraft {
         }
     }
 
-    public void put(FilePath path, Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {
+    protected void recordPut(FilePath path, Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {
         puts.put(path, new Put(sha256, sizeBytes, createdAt, Objects.requireNonNull(attributes, "attributes")));
     }
 
-    public void copy(FileEntry source, FilePath target, Instant createdAt, Attributes attributes) {
-        put(target, source.sha256(), source.sizeBytes(), createdAt, attributes);
+    protected void recordCopy(FileEntry source, FilePath target, Instant createdAt, Attributes attributes) {
+        recordPut(target, source.sha256(), source.sizeBytes(), createdAt, attributes);
         if (target.equals(source.path())) {
             // Otherwise a change of the attributes would undo a concurrent put.
             expected.putIfAbsent(target, Change.Expected.version(source.lsn()));
@@ -94,58 +99,73 @@ public final class ChangeDraft {
     }
 
     /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
-    public void restore(FileEntry source, FilePath target) {
-        put(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
+    protected void recordRestore(FileEntry source, FilePath target) {
+        recordPut(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
         older.add(target);
     }
 
-    public void move(FileEntry source, FilePath target) {
-        restore(source, target);
+    protected void recordMove(FileEntry source, FilePath target) {
+        recordRestore(source, target);
         moved.add(source.path());
         expect(source.path(), source);
     }
 
-    public void attributes(FilePath path, Attributes attributes) {
+    @Override
+    public FileChange attributes(FilePath path, Attributes attributes) {
         requireOpen();
         Put put = puts.get(path);
         if (put == null) {
             throw new IllegalArgumentException("The change does not put " + path
                     + ": to change the attributes of a registered file, copy the file onto itself");
         }
-        put(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes);
+        recordPut(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes);
+        return this;
     }
 
-    public void delete(FilePath path) {
+    @Override
+    public FileChange delete(FilePath path) {
         requireNew(path);
         if (moved.contains(path)) {
             throw twice(path);
         }
         deletes.add(path);
+        return this;
     }
 
-    public void expect(FilePath path, @Nullable FileEntry present) {
+    @Override
+    public FileChange expect(FilePath path, @Nullable FileEntry present) {
         expected.put(path, present == null ? Change.Expected.ABSENT : Change.Expected.version(present.lsn()));
+        return this;
     }
 
-    public void attach(byte[] bytes) {
+    @Override
+    public FileChange attach(byte[] bytes) {
         application = ByteString.copyFrom(bytes);
+        return this;
     }
 
-    public static void requireCopies(int least) {
+    @Override
+    public FileChange copies(int least) {
         if (least < 1) {
             throw new IllegalArgumentException("A file cannot have " + least + " copies: ask for at least 1");
         }
+        copies = least;
+        return this;
+    }
+
+    int copiesOr(int usual) {
+        return copies > 0 ? copies : usual;
     }
 
     /** The failure of a restore from a copy with the digest {@code found}. */
-    public static StorageException otherContent(FileEntry entry, Sha256 found) {
+    protected static StorageException otherContent(FileEntry entry, Sha256 found) {
         return new StorageException(
                 StorageException.Kind.CHANGED,
                 "The copy of " + entry.path() + " has the SHA-256 " + found + ", not " + entry.sha256());
     }
 
     /** The failure of a copy whose source is no longer registered and whose bytes are gone. */
-    public static ChangeRefusedException gone(FileEntry source, @Nullable FileEntry present) {
+    protected static ChangeRefusedException gone(FileEntry source, @Nullable FileEntry present) {
         return new ChangeRefusedException(
                 ChangeRefusedException.Reason.CONFLICT,
                 source.version() + " was deleted or replaced, and this node does not keep its bytes",
@@ -153,7 +173,7 @@ public final class ChangeDraft {
     }
 
     /** Ends the draft and returns its change, with {@link #NO_ROUND}. The draft stays open if the change is invalid. */
-    public Change commit(Manifest manifest, Instant now) {
+    protected Change toChange(Manifest manifest, Instant now) {
         requireOpen();
         Set<FilePath> deleted = deleted();
         for (FilePath path : expected.keySet()) {
@@ -246,7 +266,7 @@ public final class ChangeDraft {
     }
 
     /** Ends the draft. Returns false if it had ended before. */
-    public boolean close() {
+    protected boolean end() {
         boolean wasOpen = !ended;
         ended = true;
         return wasOpen;

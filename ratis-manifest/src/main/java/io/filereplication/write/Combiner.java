@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
  * the next batch up to its timeout.
  *
- * <p>This class decides only <em>when</em> a step runs. Each {@link Proposal} decides whether it may enter the log, and has its own outcome.
+ * <p>This class decides only <em>when</em> a step runs. Each {@link Commit} decides whether it may enter the log, and has its own outcome.
  * Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting changes.
  */
 final class Combiner {
@@ -46,8 +46,8 @@ final class Combiner {
     private long timeoutNanos = MIN_TIMEOUT.toNanos();
 
     private static final class Batch {
-        final List<Proposal> proposals = new ArrayList<>();
-        /** For each proposal, the end of {@link Proposal#syncBytes}. */
+        final List<Commit> commits = new ArrayList<>();
+        /** For each change, the end of {@link Commit#syncBytes}. */
         final List<CompletableFuture<?>> synced = new ArrayList<>();
 
         int operations;
@@ -74,38 +74,40 @@ final class Combiner {
     }
 
     /** Commits a change. Blocks while its bytes are synced, and while the writer has no capacity for a change that needs no other member. */
-    void commit(Proposal proposal) {
-        Change change = proposal.change;
+    void commit(Commit commit) {
+        Change change = commit.change();
         int operations = change.puts().size() + change.deletes().size();
         long bytes = change.puts().stream().mapToLong(Change.Put::sizeBytes).sum();
-        boolean isSmall = fits(operations, bytes) && !proposal.need.isBulk();
-        if (isSmall && (proposal.hasCondition() || quorum.needsOthers(proposal.need))) {
+        boolean isSmall = fits(operations, bytes) && !commit.need().isBulk();
+        if (isSmall && (commit.hasCondition() || quorum.needsOthers(commit.need()))) {
             CompletableFuture<Void> synced = new CompletableFuture<>();
-            Run run = join(proposal, synced, operations, bytes);
+            Run run = join(commit, synced, operations, bytes);
             try {
                 if (run != null) {
                     hold(run); // on this thread, which spares a lone put a thread switch
                 }
             } finally {
-                proposal.syncBytes();
+                commit.syncBytes();
                 synced.complete(null);
             }
         } else {
             // A small change such as a delete takes its place in the log now, so that no later change overtakes it.
-            var unused = holdAndPoll(List.of(proposal));
-            proposal.syncBytes();
-            proposal.keep();
-            proposal.enterLog(isSmall).filter(outcome -> isSmall).ifPresent(this::defer);
+            var unused = holdAndPoll(List.of(commit));
+            commit.syncBytes();
+            commit.keep();
+            CompletableFuture<?> outcome = commit.proposeWhenReady(isSmall, () -> {});
+            if (outcome != null && isSmall) {
+                defer(outcome);
+            }
         }
     }
 
     /** Returns the batch if this change completes it. The caller must {@link #hold} it. */
-    private synchronized @Nullable Run join(
-            Proposal proposal, CompletableFuture<?> synced, int operations, long bytes) {
+    private synchronized @Nullable Run join(Commit commit, CompletableFuture<?> synced, int operations, long bytes) {
         if (!fits(next.operations + operations, next.bytes + bytes)) {
             await(next, 1);
         }
-        next.proposals.add(proposal);
+        next.commits.add(commit);
         next.synced.add(synced);
         next.operations += operations;
         next.bytes += bytes;
@@ -133,7 +135,7 @@ final class Combiner {
     }
 
     private int waiting() {
-        return next.proposals.size() + deferred.size();
+        return next.commits.size() + deferred.size();
     }
 
     /** A batch that has begun. {@code late} completes after its timeout. */
@@ -144,7 +146,7 @@ final class Combiner {
         if (waiting() < next.awaited) {
             return null;
         }
-        if (next.proposals.isEmpty()) {
+        if (next.commits.isEmpty()) {
             // These changes share only their log entry, and the writer does that without a wait.
             deferred.clear();
             writer.flush();
@@ -163,41 +165,41 @@ final class Combiner {
     }
 
     private void hold(Run run) {
-        List<Proposal> proposals = run.batch().proposals;
-        CompletableFuture<?> answered = holdAndPoll(proposals);
+        List<Commit> commits = run.batch().commits;
+        CompletableFuture<?> answered = holdAndPoll(commits);
         // One fsync of the directory serves all. On a caller's thread, an interrupt would fail the others.
         CompletableFuture<?> kept =
-                all(run.batch().synced).thenRunAsync(() -> proposals.forEach(Proposal::keep), scheduler::executeSoon);
+                all(run.batch().synced).thenRunAsync(() -> commits.forEach(Commit::keep), scheduler::executeSoon);
         var unused = CompletableFuture.allOf(kept, CompletableFuture.anyOf(answered, run.late()))
                 .whenCompleteAsync((all, failure) -> log(run), scheduler::executeSoon);
     }
 
     /** Sends the hold requests, and one poll for all conditions. Completes when waiting for more responses would delay the others. */
-    private CompletableFuture<?> holdAndPoll(List<Proposal> proposals) {
+    private CompletableFuture<?> holdAndPoll(List<Commit> commits) {
         List<CompletableFuture<?>> steps = new ArrayList<>();
-        List<Need> needs = proposals.stream()
-                .map(proposal -> proposal.need)
+        List<Need> needs = commits.stream()
+                .map(Commit::need)
                 .filter(need -> !need.held().isDone())
                 .toList();
         if (!needs.isEmpty()) {
             steps.add(quorum.hold(needs));
         }
-        List<Proposal> unchecked =
-                proposals.stream().filter(Proposal::hasCondition).toList();
+        List<Commit> unchecked = commits.stream().filter(Commit::hasCondition).toList();
         if (!unchecked.isEmpty()) {
             CompletableFuture<Void> poll = barrier.get();
-            unchecked.forEach(proposal -> steps.add(proposal.check(poll)));
+            unchecked.forEach(commit -> steps.add(commit.check(poll)));
         }
         return all(steps);
     }
 
     private void log(Run run) {
         List<CompletableFuture<?>> outcomes = new ArrayList<>();
-        run.batch().proposals.forEach(proposal -> proposal.enterLog(true).ifPresent(outcomes::add));
-        for (Proposal proposal : run.batch().proposals) {
+        for (Commit commit : run.batch().commits) {
             // A change that never gets its quorum says nothing about the speed of this node.
-            var unused =
-                    proposal.submitted.thenCompose(Writer.Pending::response).thenRun(() -> adaptTimeout(run));
+            CompletableFuture<?> outcome = commit.proposeWhenReady(true, () -> adaptTimeout(run));
+            if (outcome != null) {
+                outcomes.add(outcome);
+            }
         }
         int callers;
         synchronized (this) {

@@ -8,9 +8,9 @@ import io.filereplication.pull.Puller;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Function;
 
 /**
  * The parts of one group on this node that the calls of the API work with. Not for programs.
@@ -46,29 +46,22 @@ public record LocalNode(
     /** Workers of the {@link Combiner}. */
     public static final int BATCH_WORKERS = 2;
 
-    public LocalNode {
-        Objects.requireNonNull(self, "self");
-        Objects.requireNonNull(manifest, "manifest");
-        Objects.requireNonNull(files, "files");
-        Objects.requireNonNull(puller, "puller");
-        Objects.requireNonNull(writer, "writer");
-        Objects.requireNonNull(writeQuorum, "writeQuorum");
-        Objects.requireNonNull(scheduler, "scheduler");
-        Objects.requireNonNull(application, "application");
-        Objects.requireNonNull(clock, "clock");
-    }
-
     /**
      * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the plugin's own workers. If
      * the application completes the returned future, {@code ours} is cancelled.
      */
     public <T> CompletableFuture<T> handOver(CompletableFuture<T> ours) {
-        CompletableFuture<T> theirs = new CompletableFuture<>();
+        return handOver(ours, value -> value);
+    }
+
+    /** Like {@link #handOver(CompletableFuture)}, with a {@code part} of the value. */
+    <T, P> CompletableFuture<P> handOver(CompletableFuture<T> ours, Function<T, P> part) {
+        CompletableFuture<P> theirs = new CompletableFuture<>();
         var unused = ours.whenComplete((value, failure) -> {
             if (!theirs.isDone()) {
                 application.execute(() -> {
                     if (failure == null) {
-                        theirs.complete(value);
+                        theirs.complete(part.apply(value));
                     } else {
                         theirs.completeExceptionally(failure);
                     }

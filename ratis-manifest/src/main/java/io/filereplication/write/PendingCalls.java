@@ -41,11 +41,14 @@ final class PendingCalls {
         List.copyOf(aborts).forEach(Runnable::run);
     }
 
-    /** Waits for a call, and throws its failure as the blocking form of the call does. */
+    /** Waits for a call, and throws its failure as the blocking form of the call does. An interrupt cancels the call. */
     static <T> T await(Scheduler scheduler, CompletableFuture<T> future)
             throws IOException, StorageException, InterruptedException {
         try {
             return scheduler.get(future);
+        } catch (InterruptedException e) {
+            future.cancel(false);
+            throw e;
         } catch (ExecutionException e) {
             Throwable cause = Reasons.unwrap(e);
             if (cause instanceof IOException failure) {

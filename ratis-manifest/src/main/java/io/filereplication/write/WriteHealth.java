@@ -2,17 +2,11 @@ package io.filereplication.write;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
-import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.disk.Arrival;
 import io.filereplication.status.LocalStatus;
-import io.filereplication.store.PendingFile;
-import io.filereplication.store.PutFile;
 import io.filereplication.time.Ticker;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,35 +60,6 @@ public final class WriteHealth {
             putFailed("this disk fails: " + failure.getMessage());
         }
         return failure;
-    }
-
-    /** Returns a file that records the failures of {@code file}. */
-    PutFile watch(PutFile file) {
-        return new PutFile() {
-            @Override
-            public void write(ByteBuffer bytes) throws StorageException {
-                try {
-                    file.write(bytes);
-                } catch (StorageException e) {
-                    throw diskFailed(e);
-                }
-            }
-
-            @Override
-            public void offer(BiConsumer<Sha256, Arrival> onChunk) {
-                file.offer(onChunk);
-            }
-
-            @Override
-            public PendingFile finish() {
-                return file.finish();
-            }
-
-            @Override
-            public void close() {
-                file.close();
-            }
-        };
     }
 
     synchronized void putSucceeded() {

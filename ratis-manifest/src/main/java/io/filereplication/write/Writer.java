@@ -1,6 +1,7 @@
 package io.filereplication.write;
 
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.ChangeRefusedException.Reason;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
@@ -24,13 +25,15 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
-import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BooleanSupplier;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -77,14 +80,14 @@ public final class Writer implements AutoCloseable {
 
     // Guarded by this object. The lock is never held across I/O or a callback.
     private final WriterSession session;
-    private final Deque<Call> waiting = new ArrayDeque<>();
+    private final Deque<Pending> waiting = new ArrayDeque<>();
     /** Tasks that complete futures. The queue lets {@link #close} find the tasks that no worker has taken yet. */
     private final Deque<Runnable> results = new ArrayDeque<>();
 
     /** False while all waiting calls are deferred. */
     private boolean isDue;
 
-    private List<Call> inFlight = List.of();
+    private List<Pending> inFlight = List.of();
     /** True while a worker sends or is about to send. */
     private boolean sending;
     /** The worker that waits for the leader's reply, or null. */
@@ -166,24 +169,29 @@ public final class Writer implements AutoCloseable {
      * @return a call whose {@link Pending#response()} completes within the timeout
      */
     public Pending submit(Change change) {
-        return submit(change, false);
+        return submit(change, false, () -> false);
     }
 
-    /** A deferred change takes its place in the queue, but is sent only with a later call that is not deferred, or after {@link #flush}. */
-    Pending submit(Change change, boolean isDeferred) {
+    /**
+     * Like {@link #submit(Change)}.
+     *
+     * @param isDeferred true if the change takes its place in the queue, but is sent only with a later call that is not deferred, or after {@link #flush}
+     * @param isAbandoned the change is rejected if this is true when its log entry is made. Called with the lock held
+     */
+    Pending submit(Change change, boolean isDeferred, BooleanSupplier isAbandoned) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
+        Pending call = new Pending(change, encoded, 0, 0, isAbandoned);
         if (encoded.bytes() > settings.maxEntryBytes()) {
-            return Pending.rejected(tooLarge(encoded, settings));
+            return call.reject(tooLarge(encoded, settings));
         }
         int enabled = manifest.enabledFormat();
         if (encoded.format() > enabled) {
-            return Pending.rejected(new ChangeRefusedException(
-                    ChangeRefusedException.Reason.INVALID,
+            return call.reject(rejected(
+                    Reason.INVALID,
                     "The change needs log format " + encoded.format() + ", but the newest enabled format is " + enabled
-                            + ": upgrade every member, then enable the format",
-                    Map.of()));
+                            + ": upgrade every member, then enable the format"));
         }
-        return add(new Call(change, encoded, 0, 0), isDeferred);
+        return add(call, isDeferred);
     }
 
     /** Sends the deferred changes. Never blocks. */
@@ -193,11 +201,10 @@ public final class Writer implements AutoCloseable {
     }
 
     public static ChangeRefusedException tooLarge(LogEntries.Encoded change, WriterSettings settings) {
-        return new ChangeRefusedException(
-                ChangeRefusedException.Reason.INVALID,
+        return rejected(
+                Reason.INVALID,
                 "The change has " + change.bytes() + " bytes, but a log entry holds at most " + settings.maxEntryBytes()
-                        + ": split it",
-                Map.of());
+                        + ": split it");
     }
 
     /**
@@ -205,29 +212,46 @@ public final class Writer implements AutoCloseable {
      * waits until it is applied here. Never blocks. Readers use {@code ReadBarrier}, which usually needs no entry.
      */
     public CompletableFuture<Void> awaitCurrent() {
-        return add(new Call(null, null, 0, 0), false).response().thenApply(done -> null);
+        return add(new Pending(0, 0), false).response().thenApply(done -> null);
     }
 
     /** Ends {@code round}, if it is still the current round. */
     public Pending endRound(long round) {
-        return add(new Call(null, null, round, 0), false);
+        return add(new Pending(round, 0), false);
     }
 
     /** Allows log entries of {@code format}. Nodes that do not know the format stop before this entry. */
     public Pending enableFormat(int format) {
-        return add(new Call(null, null, 0, format), false);
+        return add(new Pending(0, format), false);
     }
 
     /** A submitted call. */
     public static final class Pending {
         private final CompletableFuture<ChangeResult> response = new CompletableFuture<>();
         private final CompletableFuture<ChangeResult> decided = new CompletableFuture<>();
+        private final @Nullable Change change;
+        private final LogEntries.@Nullable Encoded encoded;
+        private final long endsRound;
+        private final int enablesFormat;
+        private final BooleanSupplier isAbandoned;
+        /** Set when the call enters the queue, so that the queue is sorted by deadline. */
+        private long deadline;
 
-        private static Pending rejected(ChangeRefusedException why) {
-            Pending pending = new Pending();
-            pending.response.completeExceptionally(why);
-            pending.decided.completeExceptionally(why);
-            return pending;
+        private Pending(long endsRound, int enablesFormat) {
+            this(null, null, endsRound, enablesFormat, () -> false);
+        }
+
+        private Pending(
+                @Nullable Change change,
+                LogEntries.@Nullable Encoded encoded,
+                long endsRound,
+                int enablesFormat,
+                BooleanSupplier isAbandoned) {
+            this.change = change;
+            this.encoded = encoded;
+            this.endsRound = endsRound;
+            this.enablesFormat = enablesFormat;
+            this.isAbandoned = isAbandoned;
         }
 
         /**
@@ -244,70 +268,51 @@ public final class Writer implements AutoCloseable {
         public CompletableFuture<ChangeResult> decided() {
             return decided;
         }
-    }
 
-    private static final class Call {
-        private final @Nullable Change change;
-        private final LogEntries.@Nullable Encoded encoded;
-        private final long endsRound;
-        private final int enablesFormat;
-        private final Pending pending = new Pending();
-        /** Set when the call enters the queue, so that the queue is sorted by deadline. */
-        private long deadline;
-
-        Call(@Nullable Change change, LogEntries.@Nullable Encoded encoded, long endsRound, int enablesFormat) {
-            this.change = change;
-            this.encoded = encoded;
-            this.endsRound = endsRound;
-            this.enablesFormat = enablesFormat;
-        }
-
-        int operations() {
+        private int operations() {
             return change == null ? 1 : change.deletes().size() + change.puts().size();
         }
 
-        int bytes() {
+        private int bytes() {
             return encoded == null ? 0 : encoded.bytes();
         }
 
-        void reject(ChangeRefusedException why) {
-            pending.response.completeExceptionally(why);
-            pending.decided.completeExceptionally(why);
+        private Pending reject(ChangeRefusedException why) {
+            response.completeExceptionally(why);
+            decided.completeExceptionally(why);
+            return this;
         }
 
-        void unknown(String why) {
-            pending.response.completeExceptionally(new OutcomeUnknownException(
-                    why,
-                    pending.decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE)));
+        private void unknown(String why) {
+            response.completeExceptionally(new OutcomeUnknownException(
+                    why, decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE)));
         }
 
-        void decide(ChangeResult result) {
-            pending.response.complete(result);
-            pending.decided.complete(result);
+        private void decide(ChangeResult result) {
+            response.complete(result);
+            decided.complete(result);
         }
     }
 
-    private Pending add(Call call, boolean isDeferred) {
+    private Pending add(Pending call, boolean isDeferred) {
         synchronized (this) {
             boolean hasCapacity;
             try {
                 hasCapacity = awaitCapacity(call);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                return Pending.rejected(new ChangeRefusedException(
-                        ChangeRefusedException.Reason.NOT_SENT,
-                        "The caller was interrupted while it waited for space in the queue",
-                        Map.of()));
+                return call.reject(
+                        rejected(Reason.NOT_SENT, "The caller was interrupted while it waited for space in the queue"));
             }
             if (!hasCapacity) {
-                return Pending.rejected(new ChangeRefusedException(
-                        ChangeRefusedException.Reason.NOT_SENT,
-                        operations
-                                + " puts and deletes of this node already wait for the log. Check that the group has a leader",
-                        Map.of()));
+                return call.reject(
+                        rejected(
+                                Reason.NOT_SENT,
+                                operations
+                                        + " puts and deletes of this node already wait for the log. Check that the group has a leader"));
             }
             if (closed || session.isReplaced()) {
-                return Pending.rejected(ended());
+                return call.reject(ended());
             }
             call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
             isDue = !isDeferred || (isDue && !waiting.isEmpty());
@@ -320,11 +325,11 @@ public final class Writer implements AutoCloseable {
             }
             wake();
         }
-        return call.pending;
+        return call;
     }
 
     /** Blocks until the queue has capacity for {@code call}. Returns false after the timeout. */
-    private boolean awaitCapacity(Call call) throws InterruptedException {
+    private boolean awaitCapacity(Pending call) throws InterruptedException {
         if (closed || session.isReplaced() || hasCapacity(call)) {
             return true;
         }
@@ -356,20 +361,20 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    private boolean hasCapacity(Call call) {
+    private boolean hasCapacity(Pending call) {
         boolean fits = operations + call.operations() <= settings.maxPendingOperations()
                 && bytes + call.bytes() <= settings.maxPendingBytes();
         return operations == 0 || fits;
     }
 
+    private static ChangeRefusedException rejected(Reason reason, String why) {
+        return new ChangeRefusedException(reason, why, Map.of());
+    }
+
     private ChangeRefusedException ended() {
         return session.isReplaced()
-                ? new ChangeRefusedException(
-                        ChangeRefusedException.Reason.REPLACED,
-                        "A newer process of node " + self + " has taken over. Stop this process",
-                        Map.of())
-                : new ChangeRefusedException(
-                        ChangeRefusedException.Reason.CLOSED, "Node " + self + " is closed", Map.of());
+                ? rejected(Reason.REPLACED, "A newer process of node " + self + " has taken over. Stop this process")
+                : rejected(Reason.CLOSED, "Node " + self + " is closed");
     }
 
     /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock held. */
@@ -426,23 +431,12 @@ public final class Writer implements AutoCloseable {
         if (closed) {
             return null;
         }
-        if (session.isOpen() && !session.isBusy() && isDue && !waiting.isEmpty()) {
-            List<Call> calls = new ArrayList<>();
+        List<Pending> calls = session.isOpen() && !session.isBusy() && isDue ? takeWaiting() : List.of();
+        if (!calls.isEmpty()) {
             List<LogEntries.Encoded> changes = new ArrayList<>();
-            int entryOperations = 0;
-            int entryBytes = 0;
             long endsRound = 0;
             int enablesFormat = 0;
-            while (!waiting.isEmpty()) {
-                Call call = waiting.element();
-                entryOperations += call.operations();
-                entryBytes += call.bytes();
-                boolean isFull = entryOperations > SHARED_OPERATIONS
-                        || entryBytes > Math.min(SHARED_BYTES, settings.maxEntryBytes());
-                if (isFull && !calls.isEmpty()) {
-                    break;
-                }
-                calls.add(waiting.remove());
+            for (Pending call : calls) {
                 if (call.encoded != null) {
                     changes.add(call.encoded);
                 }
@@ -455,6 +449,34 @@ public final class Writer implements AutoCloseable {
             session.write(changes, endsRound, enablesFormat);
         }
         return session.toSend();
+    }
+
+    /** Takes the calls that share the next entry from the queue. */
+    private List<Pending> takeWaiting() {
+        List<Pending> calls = new ArrayList<>();
+        int entryOperations = 0;
+        int entryBytes = 0;
+        for (Iterator<Pending> queue = waiting.iterator(); queue.hasNext(); ) {
+            Pending call = queue.next();
+            if (call.isAbandoned.getAsBoolean()) {
+                queue.remove();
+                release(List.of(call));
+                results.add(() -> call.reject(rejected(Reason.NOT_SENT, "The caller has given up")));
+                deliverSoon();
+                notifyAll();
+                continue;
+            }
+            entryOperations += call.operations();
+            entryBytes += call.bytes();
+            boolean isFull = entryOperations > SHARED_OPERATIONS
+                    || entryBytes > Math.min(SHARED_BYTES, settings.maxEntryBytes());
+            if (isFull && !calls.isEmpty()) {
+                break;
+            }
+            queue.remove();
+            calls.add(call);
+        }
+        return calls;
     }
 
     /** Sends {@code entry}. Returns true if the log is known to have accepted it. */
@@ -586,15 +608,15 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    private List<Call> takeInFlight() {
-        List<Call> calls = inFlight;
+    private List<Pending> takeInFlight() {
+        List<Pending> calls = inFlight;
         inFlight = List.of();
         release(calls);
         return calls;
     }
 
-    private void release(Collection<Call> calls) {
-        for (Call call : calls) {
+    private void release(Collection<Pending> calls) {
+        for (Pending call : calls) {
             operations -= call.operations();
             bytes -= call.bytes();
         }
@@ -603,67 +625,60 @@ public final class Writer implements AutoCloseable {
     /** Handles the result of the entry in flight, which was applied as the log entry at {@code index}. */
     private void decided(long index) {
         ByteString outcomes = session.outcomes();
+        List<Map<FilePath, FileEntry>> afterEach = manifest.entriesAfterChanges(index);
         int place = 0;
         int ordinal = 0;
-        for (Call call : takeInFlight()) {
+        for (Pending call : takeInFlight()) {
             Change change = call.change;
             boolean isRejected = change == null
                     ? manifest.round() <= call.endsRound || manifest.enabledFormat() < call.enablesFormat
                     : outcomes.isEmpty();
             if (isRejected) {
                 String reason = rejection == null ? "It had no effect" : "The log refuses it: " + rejection;
-                ChangeRefusedException why =
-                        new ChangeRefusedException(ChangeRefusedException.Reason.INVALID, reason, Map.of());
+                ChangeRefusedException why = rejected(Reason.INVALID, reason);
                 results.add(() -> call.reject(why));
                 continue;
             }
-            Outcome outcome = change == null ? Outcome.DONE : Outcome.ofCode(outcomes.byteAt(place++));
-            ChangeResult result =
-                    new ChangeResult(outcome, new Lsn(index, ordinal), change == null ? Map.of() : present(change));
+            Lsn at = new Lsn(index, ordinal);
+            ChangeResult result = change == null
+                    ? new ChangeResult(Outcome.DONE, at, Map.of())
+                    : new ChangeResult(
+                            Outcome.ofCode(outcomes.byteAt(place)),
+                            at,
+                            afterEach == null ? entriesOf(change, manifest) : afterEach.get(place));
+            place += change == null ? 0 : 1;
             ordinal += change == null ? 0 : call.operations();
             results.add(() -> call.decide(result));
         }
     }
 
-    /** Returns the entries of the change's paths directly after the change. Runs on the apply thread, so nothing newer has been applied. */
-    private Map<FilePath, FileEntry> present(Change change) {
-        if (change.puts().size() == 1 && change.deletes().isEmpty()) {
-            FileEntry entry = manifest.get(change.puts().get(0).path());
-            return entry == null ? Map.of() : Map.of(entry.path(), entry);
-        }
-        Map<FilePath, FileEntry> present = new HashMap<>();
-        change.deletes().forEach(delete -> addPresent(delete.path(), present));
-        change.puts().forEach(put -> addPresent(put.path(), present));
+    /** Returns the entries that the paths of {@code change} have now. */
+    public static Map<FilePath, FileEntry> entriesOf(Change change, Manifest manifest) {
+        Map<FilePath, FileEntry> present = new LinkedHashMap<>();
+        change.deletes().forEach(delete -> present.computeIfAbsent(delete.path(), manifest::get));
+        change.puts().forEach(put -> present.computeIfAbsent(put.path(), manifest::get));
         return present;
-    }
-
-    private void addPresent(FilePath path, Map<FilePath, FileEntry> present) {
-        FileEntry entry = manifest.get(path);
-        if (entry != null) {
-            present.put(path, entry);
-        }
     }
 
     /** Fails the calls that have timed out. The entry in flight stays in flight. */
     private synchronized void expire() {
         long now = scheduler.nanoTime();
         String time = settings.timeout().toMillis() + " ms";
-        List<Call> unsent = new ArrayList<>();
+        List<Pending> unsent = new ArrayList<>();
         while (!waiting.isEmpty() && waiting.element().deadline - now <= 0) {
             unsent.add(waiting.remove());
         }
         release(unsent);
-        ChangeRefusedException why = new ChangeRefusedException(
-                ChangeRefusedException.Reason.NOT_SENT,
-                "The log accepted no entry of this node within " + time + ". Check that the group has a leader",
-                Map.of());
+        ChangeRefusedException why = rejected(
+                Reason.NOT_SENT,
+                "The log accepted no entry of this node within " + time + ". Check that the group has a leader");
         unsent.forEach(call -> results.add(() -> call.reject(why)));
         long next = Long.MAX_VALUE;
-        for (Call call : inFlight) {
+        for (Pending call : inFlight) {
             long left = call.deadline - now;
             if (left > 0) {
                 next = Math.min(next, left);
-            } else if (!call.pending.response.isDone()) {
+            } else if (!call.response.isDone()) {
                 results.add(() -> call.unknown("no answer came within " + time));
             }
         }

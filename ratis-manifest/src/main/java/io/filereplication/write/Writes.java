@@ -63,12 +63,31 @@ public final class Writes implements AutoCloseable {
     /** Commits a change of one file. Blocks. */
     public FileEntry put(Filling filling) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(node.scheduler(), commit(filling));
+        try (LocalFileChange change = begin()) {
+            filling.fill(change);
+            return change.commit().get(0);
+        }
     }
 
     /** Like {@link #put}, but fills the change on a worker. */
     public CompletableFuture<FileEntry> putAsync(FilePath path, Filling filling) {
-        return node.handOver(commitAsync(path, filling));
+        LocalFileChange change = begin();
+        CompletableFuture<List<FileEntry>> result = change.result();
+        pending.track(path.toString(), result);
+        execute(result, () -> {
+            try (change) {
+                if (!result.isDone()) {
+                    filling.fill(change);
+                    var unused = change.submit(null);
+                }
+            } catch (IOException | StorageException | RuntimeException e) {
+                result.completeExceptionally(e);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                result.completeExceptionally(e);
+            }
+        });
+        return node.handOver(result, entries -> entries.get(0));
     }
 
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
@@ -94,7 +113,7 @@ public final class Writes implements AutoCloseable {
                         change.partOfTree()
                                 .add(placed.orThrow(), attributes)
                                 .expect(placed.orThrow().path(), null);
-                        return change.submit().thenApply(entries -> entries.get(0));
+                        return change.submit(null).thenApply(entries -> entries.get(0));
                     } catch (StorageException | RuntimeException e) {
                         return CompletableFuture.<FileEntry>failedFuture(e);
                     }
@@ -106,39 +125,6 @@ public final class Writes implements AutoCloseable {
     @FunctionalInterface
     public interface Filling {
         void fill(FileChange change) throws IOException, StorageException, InterruptedException;
-    }
-
-    private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
-        CompletableFuture<FileEntry> done = new CompletableFuture<>();
-        pending.track(path.toString(), done);
-        execute(done, () -> {
-            try {
-                if (!done.isDone()) {
-                    var unused = commit(filling).whenComplete((entry, failure) -> {
-                        if (failure == null) {
-                            done.complete(entry);
-                        } else {
-                            done.completeExceptionally(Reasons.unwrap(failure));
-                        }
-                    });
-                }
-            } catch (IOException | StorageException | RuntimeException e) {
-                done.completeExceptionally(e);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                done.completeExceptionally(e);
-            }
-        });
-        return done;
-    }
-
-    /** Commits a change of one file. */
-    private CompletableFuture<FileEntry> commit(Filling filling)
-            throws IOException, StorageException, InterruptedException {
-        try (LocalFileChange change = begin()) {
-            filling.fill(change);
-            return change.submit().thenApply(entries -> entries.get(0));
-        }
     }
 
     /** Runs {@code task} on a worker. If the queue of tasks is full, {@code future} fails. */
@@ -158,26 +144,28 @@ public final class Writes implements AutoCloseable {
     public CompletableFuture<Boolean> deleteAsync(FilePath path) {
         CompletableFuture<Void> seen =
                 node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
-        CompletableFuture<Boolean> done =
-                seen.thenComposeAsync(current -> deletePresent(path), node.scheduler()::executeSoon);
+        CompletableFuture<Boolean> done = new CompletableFuture<>();
+        var unused = seen.thenComposeAsync(current -> deletePresent(path, done), node.scheduler()::executeSoon)
+                .handle((was, failure) -> failure == null ? done.complete(was) : done.completeExceptionally(failure));
         pending.track("the delete of " + path, done);
         return node.handOver(done);
     }
 
     /** Deletes exactly the entry that is registered now. If two deletes run at the same time, one of them returns false. */
-    private CompletableFuture<Boolean> deletePresent(FilePath path) {
+    private CompletableFuture<Boolean> deletePresent(FilePath path, CompletableFuture<?> call) {
         FileEntry present = node.manifest().get(path);
         if (present == null) {
             return CompletableFuture.completedFuture(false);
         }
         try (LocalFileChange change = begin()) {
             change.delete(path).expect(path, present);
-            return change.submit()
+            var unused = call.whenComplete((was, failure) -> change.result().cancel(false));
+            return change.submit(null)
                     .thenApply(none -> true)
                     .exceptionallyComposeAsync(
                             failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
                                             && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
-                                    ? deletePresent(path)
+                                    ? deletePresent(path, call)
                                     : CompletableFuture.failedFuture(failure),
                             node.scheduler()::executeSoon);
         }

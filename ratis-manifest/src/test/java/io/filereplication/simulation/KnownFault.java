@@ -18,8 +18,6 @@ enum KnownFault {
     REJECTED_PUTS_EMPTY_THE_TRASH("the trash gave way while the bytes of a failed put stayed", 236),
     EMPTIED_VERSION_RETURNS(
             "is in the trash again after it was emptied, because a failed put has brought its bytes", 198),
-    CALLER_GETS_ANOTHER_ENTRY(
-            "did not get its own entry, because the path was written again before its node read it", 103),
     INTERRUPT_DELETES_DIGESTS("after an interrupted put of equal bytes", 54),
     DIGESTS_LEAK("the digests of a content stay after its last file is gone", 280),
     FAILED_RENAME_SHARES_AN_INODE("share an inode after a failed rename", 1),

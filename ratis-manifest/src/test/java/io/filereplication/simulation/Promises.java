@@ -50,9 +50,6 @@ final class Promises {
     private final List<Emptying> emptyings = new ArrayList<>();
 
     private final List<Request> running = new ArrayList<>();
-    /** The number of operations on a path in one log entry, by the index and the path. */
-    private final Map<String, Integer> writes = new HashMap<>();
-
     private final Map<String, Integer> expiries = new HashMap<>();
     private final Set<Attributes> rejected = new HashSet<>();
     /** The last step at which a put of a content was rejected, and at which one has ended in any way, by the name in {@code kept/}. */
@@ -100,7 +97,6 @@ final class Promises {
         private final Book book;
         private final long step;
         private final long round;
-        private final long snapshots;
         private final List<Asked> files = new ArrayList<>();
         private int copies;
 
@@ -109,7 +105,6 @@ final class Promises {
             this.book = world.book();
             this.step = world.kernel().steps();
             this.round = life.manifest().round();
-            this.snapshots = life.manifest().statistics().replacements();
             this.copies = world.copies();
         }
 
@@ -171,19 +166,13 @@ final class Promises {
         recorded = 0;
         acknowledged.clear();
         committed.clear();
-        writes.clear();
         losses.clear();
         emptyings.clear();
     }
 
     /** The log has decided {@code change}. */
     void decided(Life proposer, ChangeProto change, Outcome outcome) {
-        if (outcome == Outcome.DONE) {
-            Stream.concat(
-                            change.getPutsList().stream().map(put -> put.getPath()),
-                            change.getDeletesList().stream().map(delete -> delete.getPath()))
-                    .forEach(path -> writes.merge(log.lastIndex() + " " + path.toStringUtf8(), 1, Integer::sum));
-        } else if (outcome == Outcome.EXPIRED) {
+        if (outcome == Outcome.EXPIRED) {
             String key = proposer.id() + " " + change.toBuilder().clearRound();
             if (expiries.merge(key, 1, Integer::sum) == MAX_EXPIRIES) {
                 violated(proposer, "a change has expired " + MAX_EXPIRIES + " times");
@@ -239,10 +228,7 @@ final class Promises {
                 || (asked.sha256() != null && !asked.sha256().equals(entry.sha256()))) {
             violated(request.life, "a caller that put " + asked.path() + " got another file: " + entry);
         } else if (!entry.attributes().equals(asked.attributes()) || !entry.equals(log.written(entry.lsn()))) {
-            boolean isOvertaken = writes.getOrDefault(entry.lsn().index() + " " + entry.path(), 0) > 1
-                    || request.life.manifest().statistics().replacements() > request.snapshots;
-            String why = isOvertaken ? ", because the path was written again before its node read it: " : ": ";
-            violated(request.life, "a caller did not get its own entry" + why + entry);
+            violated(request.life, "a caller did not get its own entry: " + entry);
         }
     }
 

@@ -22,12 +22,10 @@ import java.nio.channels.Channels;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -368,7 +366,7 @@ final class CombinerTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    // The first files of a large change.
+    // Large changes.
 
     private FileChange largeChange() {
         FileChange change = node.files.change();
@@ -386,26 +384,18 @@ final class CombinerTest {
     }
 
     @Test
-    void aLargeChangeIsHeldWhileItIsCopied() {
-        FileChange change = largeChange();
-        assertThat(node.requests).containsExactly(128, 128);
-        assertThat(commit(change)).isCompleted();
-        assertThat(node.requests).containsExactly(128, 128, 44);
-    }
-
-    @Test
     void aChangeOfTwoLargeFilesDoesNotWaitBehindATree() {
         List<Boolean> seen = new ArrayList<>();
         node.whileHolding = () -> {
             FileChange change = add(node.files.change(), "large", "x".repeat(Protocol.MAX_RESPONSE_BYTES));
             seen.add(commit(add(change, "second", "x")).isDone());
         };
-        largeChange().close();
+        assertThat(commit(largeChange())).isCompleted();
         assertThat(seen).containsExactly(true);
     }
 
     @Test
-    void aLargeChangeWaitsForTheQuorumOfItsFirstFiles() {
+    void aLargeChangeWaitsForTheQuorumOfEachFile() {
         node.exceptions.put(FilePath.of("many/7"), HoldAnswer.BUSY);
         CompletableFuture<?> call = commit(largeChange());
         assertThat(node.log.proposals).isEmpty();
@@ -413,32 +403,5 @@ final class CombinerTest {
         node.exceptions.put(FilePath.of("many/7"), HoldAnswer.NOT_WANTED);
         node.time.advance(Duration.ofSeconds(1));
         assertFails(call, TooFewCopiesException.class);
-    }
-
-    @Test
-    void anEarlyPromiseDoesNotCountInALaterRoundForOtherAttributesOrForMoreCopies() {
-        List<Consumer<FileChange>> alterations = List.of(
-                change -> change.attributes(FilePath.of("many/7"), Attributes.of(Map.of("tier", "hot"))),
-                change -> change.copies(2),
-                change -> node.log.endRound(OTHER));
-        for (Consumer<FileChange> alteration : alterations) {
-            FileChange change = largeChange();
-            alteration.accept(change);
-            holdsInThisRound();
-            node.requests.clear();
-            assertThat(commit(change)).isCompleted();
-            assertThat(node.requests).containsExactly(128, 128, 44);
-        }
-        assertThat(node.log.manifest.statistics().changesExpired()).isZero();
-    }
-
-    @Test
-    void aChangeThatIsClosedEndsItsRequests() throws Exception {
-        node.others.clear();
-        largeChange().close();
-        node.requests.clear();
-        node.time.advance(Duration.ofSeconds(5));
-        assertThat(node.requests).isEmpty();
-        assertThat(node.kept()).isEmpty();
     }
 }

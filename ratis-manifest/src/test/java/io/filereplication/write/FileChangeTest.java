@@ -375,10 +375,9 @@ final class FileChangeTest {
         node.log.installSnapshot();
         node.time.advance(Duration.ofMinutes(1));
 
-        assertThat(done.join()).extracting(FileEntry::path).containsExactly(A, B);
-        assertThat(done.join().get(0).sizeBytes()).isEqualTo(1);
-        assertThat(done.join().get(0).contentLsn().index())
-                .isEqualTo(done.join().get(1).contentLsn().index());
+        assertThat(catchThrowable(done::join))
+                .hasCauseInstanceOf(OutcomeUnknownException.class)
+                .hasMessageContainingAll("it is in the log", A.value());
         assertPublished(Map.of(B, "2"));
         node.collect();
         assertThat(node.kept()).isEmpty();

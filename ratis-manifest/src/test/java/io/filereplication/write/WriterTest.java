@@ -180,7 +180,7 @@ final class WriterTest {
         time.runReady();
 
         ChangeResult first = both.response().join();
-        assertThat(first.present()).containsOnlyKeys(path("b"));
+        assertThat(first.present()).containsOnlyKeys(path("a"), path("b"));
         assertThat(next.response().join().present()).containsOnlyKeys(path("b"));
         assertThat(next.response().join().at()).isEqualTo(new Lsn(1, 3));
     }

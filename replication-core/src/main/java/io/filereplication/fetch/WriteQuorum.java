@@ -129,23 +129,22 @@ public final class WriteQuorum {
         this.progressTimeout = progressTimeout;
     }
 
-    /** The files of one change, which get their quorum or fail together. One thread at a time adds files and passes the need on. */
+    /** The files of one change, which get their quorum or fail together. One thread adds the files and then passes the need on. */
     public static final class Need {
         private final boolean isBulk;
         /** False if no write depends on the need. */
         private final boolean isPut;
 
         private final CompletableFuture<Long> held = new CompletableFuture<>();
-        private final List<Wanted> unsent = new ArrayList<>();
+        private final List<Wanted> files = new ArrayList<>();
 
         // Guarded by the quorum.
-        private final List<Wanted> files = new ArrayList<>();
         private final Map<NodeId, String> reasons = new TreeMap<>();
         private int copies;
         private long round;
         private long begunNanos;
-        /** The number of files that still lack holders, and one more while the caller may add files. */
-        private int missing = 1;
+        /** The number of files that still lack holders. */
+        private int missing;
 
         private Batch batch = new Batch();
 
@@ -167,7 +166,7 @@ public final class WriteQuorum {
 
         /** Adds a file. {@code isHere} is true if this node holds the file, and will keep it. */
         public void add(FileToHold file, boolean isHere) {
-            unsent.add(new Wanted(this, file, isHere));
+            files.add(new Wanted(this, file, isHere));
         }
 
         public boolean isBulk() {
@@ -296,24 +295,17 @@ public final class WriteQuorum {
     public CompletableFuture<Void> hold(List<Need> needs) {
         CompletableFuture<?> started = start.get();
         return started.thenComposeAsync(
-                        ready -> begin(needs, true), started.isDone() ? Runnable::run : scheduler::executeSoon)
+                        ready -> begin(needs), started.isDone() ? Runnable::run : scheduler::executeSoon)
                 .exceptionally(failure -> {
                     needs.forEach(need -> need.held.completeExceptionally(failure));
                     return null;
                 });
     }
 
-    /** Sends the requests for the files that {@code need} has so far. The caller adds the others, and then calls {@link #hold(List)}. */
-    public void holdEarly(Need need) {
-        if (start.get().isDone()) {
-            var unused = begin(List.of(need), false);
-        }
-    }
-
     /** Returns true if a need that has not begun will send requests, unless the voters change. */
     public boolean needsOthers(Need need) {
-        Set<NodeId> voters = need.unsent.isEmpty() ? Set.of() : membership.voters();
-        return need.unsent.stream().anyMatch(wanted -> copies(need, voters) > here(wanted, voters));
+        Set<NodeId> voters = need.files.isEmpty() ? Set.of() : membership.voters();
+        return need.files.stream().anyMatch(wanted -> copies(need, voters) > here(wanted, voters));
     }
 
     private static int copies(Need need, Set<NodeId> voters) {
@@ -335,8 +327,7 @@ public final class WriteQuorum {
         };
     }
 
-    /** {@code isLast} is true if the needs get no more files. */
-    private CompletableFuture<Void> begin(List<Need> needs, boolean isLast) {
+    private CompletableFuture<Void> begin(List<Need> needs) {
         // The round is read before the voters, because a change of the voters ends the round.
         long round = manifest.round();
         Set<NodeId> voters = membership.voters();
@@ -346,24 +337,21 @@ public final class WriteQuorum {
         // No worker takes the first request before the last one is in its queue.
         synchronized (this) {
             for (Need need : needs) {
-                if (open.add(need)) {
-                    need.round = round;
-                    need.copies = copies(need, voters);
-                    need.begunNanos = scheduler.nanoTime();
-                    var unused = need.held.whenComplete((held, failure) -> forget(need));
-                }
+                open.add(need);
+                need.round = round;
+                need.copies = copies(need, voters);
+                need.begunNanos = scheduler.nanoTime();
+                var unused = need.held.whenComplete((held, failure) -> forget(need));
                 need.batch = batch;
-                for (Wanted wanted : need.unsent) {
+                for (Wanted wanted : need.files) {
                     wanted.needed = need.copies - here(wanted, voters);
                     if (!wanted.isOver()) {
                         need.missing++;
-                        need.files.add(wanted);
                         lacking.add(wanted);
                         begin(wanted, voters);
                     }
                 }
-                need.unsent.clear();
-                if (isLast && --need.missing == 0) {
+                if (need.missing == 0) {
                     met.add(need);
                 }
             }
@@ -466,9 +454,7 @@ public final class WriteQuorum {
     }
 
     private void enqueue(HoldRequest request) {
-        Need need = request.wanted.need;
-        boolean isBulk = need.isBulk || need.files.size() > Protocol.MAX_HELD_FILES; // early holds let a need grow
-        RequestQueue queue = isBulk ? request.member.bulk : request.member.single;
+        RequestQueue queue = request.wanted.need.isBulk ? request.member.bulk : request.member.single;
         if (queue.waiting.size() >= MANY) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }

@@ -500,24 +500,6 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aNeedWithEarlyRequestsWaitsForItsLastFileAndHasItsFirstRound() {
-        manifest.round(4);
-        hasRound(B, 4);
-        Need need = need(10, 0, true);
-        holders.holdEarly(need);
-        time.runAll();
-        assertThat(need.held()).isNotDone();
-
-        manifest.round(5);
-        hasRound(B, 5);
-        need.add(file(20), true);
-        var unused = holders.hold(List.of(need));
-        assertThat(need.held()).isNotDone();
-        time.runAll();
-        assertThat(need.held()).isCompletedWithValue(4L);
-    }
-
-    @Test
     void manyFilesShareARequest() {
         hasRound(B, manifest.round());
         hasRound(C, manifest.round());

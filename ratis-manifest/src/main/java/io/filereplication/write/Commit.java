@@ -1,0 +1,440 @@
+package io.filereplication.write;
+
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.ChangeRefusedException.Reason;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
+import io.filereplication.Lsn;
+import io.filereplication.OutcomeUnknownException;
+import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum.Need;
+import io.filereplication.log.Reasons;
+import io.filereplication.manifest.Change;
+import io.filereplication.manifest.Outcome;
+import io.filereplication.store.PendingFile;
+import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.wire.Protocol;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The state machine that takes one change from its first byte to its result. This file has all transitions, in the order of its way.
+ *
+ * <pre>
+ *   1 OPEN --2--> SYNCING --3--> AWAITS_QUORUM --4--> PROPOSED --5--> (AWAITS_COPIES) --6--> PUBLISHING --> ENDED
+ *                    ^                                   |
+ *                    +------ 5 the round was over -------+
+ * </pre>
+ *
+ * <p><b>An acknowledged put is safe</b> for three reasons:
+ *
+ * <ol>
+ *   <li>{@link #requireSafe} lets the change into the log only if a quorum has its bytes durably. This node keeps its copy until the log has
+ *       decided, and each other holder has promised to keep its copy until a round of the manifest is over ({@code WriteQuorum}).
+ *   <li>The change names that round, and the log registers new content only while the round lasts ({@code ChangePlan}). A holder therefore
+ *       applies the registration before the end of the round, and from then on keeps the file because it is registered.
+ *   <li>The caller gets its entries only after this node has applied the committed log entry.
+ * </ol>
+ *
+ * <p>A failure or a caller that gives up ends the change without effect, until the {@link Writer} sends it. Afterwards only the log ends it, even
+ * if the caller no longer waits.
+ *
+ * <p>The steps run one after another, each on the thread that has ended the step before, so they need no lock and no thread of their own. The
+ * {@link Combiner} decides when steps 2 to 4 run, so that small changes share them. No step throws.
+ */
+final class Commit {
+    /** A caller waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
+    private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
+
+    private enum State {
+        /** The caller adds files. */
+        OPEN,
+        /** This node makes the bytes durable. Meanwhile the other voters fetch them, and the condition is checked. */
+        SYNCING,
+        /** The bytes are durable here. The holders or the check of the condition may still be missing. */
+        AWAITS_QUORUM,
+        /** The writer has the change, which may take effect at any time. */
+        PROPOSED,
+        /** The change has taken effect, but this node has counted itself as the holder of a file that it will not keep. */
+        AWAITS_COPIES,
+        /** The change has taken effect, and the puller gives the files their paths. */
+        PUBLISHING,
+        ENDED;
+
+        boolean needsBytes() {
+            return this != PUBLISHING && this != ENDED;
+        }
+    }
+
+    /** The result for the caller, who gives up by cancelling it. It also fails when the writer's timeout is over or the node is closed. */
+    final CompletableFuture<List<FileEntry>> result = new CompletableFuture<>();
+    /** The targets of moves and copies. For them, a holder may trust a registered file. */
+    final Set<FilePath> reused = new HashSet<>();
+    /** The targets of copies in the background. The caller does not wait until they are published. */
+    final Set<FilePath> unawaited = new HashSet<>();
+    /** True if the hold requests have a lower priority than those of other changes. */
+    boolean isPartOfTree;
+
+    private final LocalNode node;
+    private final Combiner combiner;
+    private final ChangeDraft draft;
+    /** This node's copies of the put files, and the recipes of concatenations. */
+    private final List<PendingFile> files = new ArrayList<>();
+
+    private volatile State state = State.OPEN;
+
+    // Set when SYNCING begins.
+    private Change change;
+    private Need need;
+    /** The paths for which this node counts as a holder. */
+    private final Set<FilePath> counted = new HashSet<>();
+
+    /** Null if there is no condition, or if its check has begun. */
+    private @Nullable BooleanSupplier condition;
+
+    private CompletableFuture<?> checked = CompletableFuture.completedFuture(null);
+
+    @SuppressWarnings("NullAway.Init")
+    Commit(LocalNode node, Combiner combiner, ChangeDraft draft) {
+        this.node = node;
+        this.combiner = combiner;
+        this.draft = draft;
+    }
+
+    /** The only place that releases the bytes. Those of registered files stay until they are published, and the others are deleted. */
+    private void become(State next) {
+        boolean releases = state.needsBytes() && !next.needsBytes();
+        state = next;
+        if (releases) {
+            files.forEach(PendingFile::close);
+        }
+    }
+
+    /** Any thread may call this. */
+    boolean isReleased() {
+        return !state.needsBytes();
+    }
+
+    private void fail(Throwable why) {
+        if (need != null) {
+            need.held().cancel(false);
+        }
+        become(State.ENDED);
+        result.completeExceptionally(Reasons.unwrap(why));
+    }
+
+    // 1. The caller adds files.
+
+    /** Takes over {@code file}. */
+    void add(PendingFile file) {
+        files.add(file);
+    }
+
+    /** Ends a change that was not committed. */
+    void drop() {
+        become(State.ENDED);
+    }
+
+    // 2. The caller commits.
+
+    /** Blocks like {@link Combiner#commit}. {@code condition} is that of {@link io.filereplication.FileReplication#commitIf}. */
+    void begin(Change change, @Nullable BooleanSupplier condition) {
+        this.change = change;
+        this.condition = condition;
+        beginAttempt();
+    }
+
+    private void beginAttempt() {
+        try {
+            become(State.SYNCING);
+            counted.clear();
+            for (Change.Put put : change.puts()) {
+                if (willKeep(put, node.manifest().get(put.path()))) {
+                    counted.add(put.path());
+                }
+            }
+            // Content that is registered already needs holders too: it may have fewer copies than this change requires.
+            need = needOf(change.puts());
+            CompletableFuture<Long> held = need.held();
+            if (change.puts().isEmpty()) {
+                held.complete(ChangeDraft.NO_ROUND);
+            }
+            var unused = result.whenComplete((entries, failure) -> held.cancel(false));
+            combiner.commit(this);
+        } catch (RuntimeException | Error e) {
+            fail(e);
+        }
+    }
+
+    /**
+     * A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its origin. Deciding by
+     * the filter alone would fail puts that are safe.
+     */
+    private boolean willKeep(Change.Put put, @Nullable FileEntry present) {
+        return present == null
+                || !present.hasContent(put.sha256(), put.sizeBytes())
+                || node.puller()
+                        .wants(new FileEntry(
+                                put.path(),
+                                put.sha256(),
+                                put.sizeBytes(),
+                                present.originNodeId(),
+                                present.createdAt(),
+                                put.attributes(),
+                                present.contentLsn(),
+                                present.lsn()));
+    }
+
+    private Need needOf(List<Change.Put> puts) {
+        Need holders = new Need(draft.copiesOr(node.copies()), isPartOfTree || puts.size() > Protocol.MAX_HELD_FILES);
+        for (Change.Put put : puts) {
+            FileToHold file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes());
+            holders.add(reused.contains(put.path()) ? file.trusting() : file, counted.contains(put.path()));
+        }
+        return holders;
+    }
+
+    Change change() {
+        return change;
+    }
+
+    /** The holders that this attempt needs. The combiner sends the requests. */
+    Need need() {
+        return need;
+    }
+
+    boolean hasCondition() {
+        return condition != null;
+    }
+
+    /** Checks the condition after {@code poll}, and returns the end of the check. Never blocks, and may run beside {@link #syncBytes}. */
+    CompletableFuture<?> check(CompletableFuture<Void> poll) {
+        BooleanSupplier once = condition;
+        condition = null;
+        checked = poll.handle((current, failure) -> {
+            if (failure == null && (once == null || once.getAsBoolean())) {
+                return true;
+            }
+            String why = failure == null ? "is false" : "was not checked: " + Reasons.of(Reasons.unwrap(failure));
+            throw new CompletionException(new ChangeRefusedException(
+                    failure == null ? Reason.CONFLICT : Reason.NOT_SENT,
+                    "The condition of the change " + why,
+                    Map.of()));
+        });
+        return checked;
+    }
+
+    // 3. The bytes become durable here.
+
+    /** Syncs the bytes of the files in parallel, and closes their descriptors. Blocks. */
+    void syncBytes() {
+        try {
+            node.scheduler().forEach(files, PendingFile::syncBytes);
+        } catch (RuntimeException | Error e) {
+            fail(e);
+        }
+    }
+
+    /** Keeps the files, and syncs their directory unless another change has just done so. Blocks. */
+    void keep() {
+        try {
+            if (state == State.SYNCING) {
+                for (PendingFile file : files) {
+                    file.sync();
+                }
+                become(State.AWAITS_QUORUM);
+            }
+        } catch (StorageException e) {
+            fail(node.health().diskFailed(e));
+        } catch (RuntimeException | Error e) {
+            fail(e);
+        }
+    }
+
+    // 4. The change enters the log.
+
+    /**
+     * Proposes the change now if it waits for nothing, and otherwise later on a worker. Blocks while the writer has no capacity.
+     *
+     * @param isDeferred true if the caller will {@linkplain Writer#flush flush} the writer
+     * @param onResponse runs if the log decides the change in time
+     * @return the response of the log if the change was proposed now, or else null
+     */
+    @Nullable
+    CompletableFuture<?> proposeWhenReady(boolean isDeferred, Runnable onResponse) {
+        if (state != State.AWAITS_QUORUM) {
+            return null;
+        }
+        CompletableFuture<?> ready = checked.thenCompose(allowed -> need.held());
+        if (ready.isDone()) {
+            return propose(isDeferred, onResponse);
+        }
+        var unused = ready.whenCompleteAsync(
+                (round, failure) -> {
+                    var unusedToo = propose(false, onResponse);
+                },
+                node.scheduler()::executeSoon);
+        return null;
+    }
+
+    /**
+     * The safety rule. Returns the round in which the change may take effect, or throws the reason why it must not. Runs before each proposal,
+     * on a thread that may block.
+     */
+    private long requireSafe() throws StorageException {
+        checked.join(); // the condition was true
+        for (PendingFile file : files) {
+            file.sync(); // this node's copy, which counts for the quorum, is durable
+        }
+        return need.held().join(); // the rest of the quorum has promised its copies for this round
+    }
+
+    private @Nullable CompletableFuture<?> propose(boolean isDeferred, Runnable onResponse) {
+        Writer.Pending call;
+        try {
+            Change safe = change.inRound(requireSafe());
+            become(State.PROPOSED);
+            call = node.writer().submit(safe, isDeferred, result::isDone);
+        } catch (StorageException | RuntimeException | Error e) {
+            fail(e);
+            return null;
+        }
+        var unused = call.response().whenComplete((decision, failure) -> {
+            if (failure == null) {
+                onResponse.run();
+            } else if (failure instanceof OutcomeUnknownException) {
+                result.completeExceptionally(failure);
+            }
+        });
+        var unusedToo = call.decided().whenComplete((decision, failure) -> {
+            if (failure != null) {
+                fail(failure);
+            } else {
+                onDecided(decision, call.response().isCompletedExceptionally() || result.isDone());
+            }
+        });
+        return call.response();
+    }
+
+    // 5. The log has decided.
+
+    /** An expired change is not repeated if it {@code isAbandoned}, because {@link OutcomeUnknownException#later} reports that it had no effect. */
+    private void onDecided(ChangeResult decision, boolean isAbandoned) {
+        if (decision.outcome() == Outcome.DONE) {
+            onRegistered(decision);
+        } else if (decision.outcome() == Outcome.EXPIRED && !isAbandoned) {
+            node.scheduler().executeSoon(this::beginAttempt); // it may block
+        } else if (isAbandoned) {
+            become(State.ENDED);
+        } else {
+            fail(draft.rejection(decision.outcome(), decision.present(), node.manifest()));
+        }
+    }
+
+    /** Finds other holders if this node has counted itself, but another node was first to register the same content. */
+    private void onRegistered(ChangeResult decision) {
+        // Deletes and empty files also succeed on full disks.
+        if (change.puts().stream().anyMatch(put -> put.sizeBytes() > 0)) {
+            node.health().putSucceeded();
+        }
+        List<Change.Put> leaving = change.puts().stream()
+                .filter(put -> counted.contains(put.path())
+                        && !willKeep(put, decision.present().get(put.path())))
+                .toList();
+        if (leaving.isEmpty()) {
+            publish(decision);
+            return;
+        }
+        become(State.AWAITS_COPIES);
+        counted.clear();
+        Need others = needOf(leaving);
+        var unused = node.writeQuorum().hold(List.of(others));
+        var unusedToo = others.held()
+                .whenCompleteAsync(
+                        (round, failure) -> {
+                            if (failure == null) {
+                                publish(decision);
+                            } else {
+                                failRegistered(
+                                        "it is in the log, but lacks copies. " + Reasons.of(Reasons.unwrap(failure)));
+                            }
+                        },
+                        node.scheduler()::executeSoon);
+    }
+
+    private void failRegistered(String why) {
+        fail(new OutcomeUnknownException(why, CompletableFuture.completedFuture(true)));
+    }
+
+    // 6. The puller publishes the kept files.
+
+    private void publish(ChangeResult decision) {
+        become(State.PUBLISHING);
+        List<FileEntry> entries = new ArrayList<>();
+        List<CompletableFuture<?>> published = new ArrayList<>();
+        int ordinal = decision.at().ordinal() + change.deletes().size();
+        for (Change.Put put : change.puts()) {
+            Lsn at = new Lsn(decision.at().index(), ordinal++);
+            FileEntry entry = entryOf(put, at, decision.present().get(put.path()));
+            if (entry == null) {
+                failRegistered("it is in the log, but this node has skipped it with a snapshot, in which " + put.path()
+                        + " was written again or deleted");
+                return;
+            }
+            entries.add(entry);
+            if (!unawaited.contains(put.path())) {
+                published.add(node.puller().awaitPut(entry));
+            }
+            if (!entry.contentLsn().equals(at)) {
+                // The path already had this content, so the puller gets no event. If the file is missing here, the
+                // puller can use these bytes.
+                node.puller().enqueue(entry);
+            }
+        }
+        var unused = CompletableFuture.allOf(published.toArray(CompletableFuture[]::new))
+                .whenComplete((all, failure) -> {
+                    if (failure == null) {
+                        acknowledge(entries);
+                    } else {
+                        // The files stay registered, and the next process publishes these bytes.
+                        failRegistered("this node was closed");
+                    }
+                });
+        if (!result.isDone()) {
+            Cancellable late = node.scheduler().executeAfter(PUBLISH_TIMEOUT, () -> acknowledge(entries));
+            var unusedToo = result.whenComplete((all, failure) -> late.cancel());
+        }
+    }
+
+    /**
+     * Returns the entry that {@code put} left at {@code at}. That is {@code present}, unless a snapshot shows a later write. Returns null if the
+     * snapshot does not tell whether the path had the content before, in which case the entry would have kept its version.
+     */
+    private @Nullable FileEntry entryOf(Change.Put put, Lsn at, @Nullable FileEntry present) {
+        if (present != null && present.lsn().compareTo(at) <= 0) {
+            return present;
+        }
+        boolean wasNew = Change.Expected.ABSENT.equals(put.expected())
+                || (present != null && present.contentLsn().equals(at));
+        Instant logged = Instant.ofEpochMilli(put.createdAt().toEpochMilli());
+        return wasNew
+                ? new FileEntry(
+                        put.path(), put.sha256(), put.sizeBytes(), node.self(), logged, put.attributes(), at, at)
+                : null;
+    }
+
+    private void acknowledge(List<FileEntry> entries) {
+        become(State.ENDED);
+        result.complete(entries);
+    }
+}

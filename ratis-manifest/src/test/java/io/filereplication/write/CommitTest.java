@@ -1,0 +1,227 @@
+package io.filereplication.write;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.HoldAnswer;
+import io.filereplication.Lsn;
+import io.filereplication.ManifestListener;
+import io.filereplication.NodeId;
+import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Sha256;
+import io.filereplication.client.OneNodesFiles;
+import io.filereplication.manifest.Change;
+import io.filereplication.write.FakeLog.Fate;
+import java.io.ByteArrayInputStream;
+import java.nio.channels.Channels;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A caller gives up in each state of its change, and gets the entry that its own change has made. */
+final class CommitTest {
+    private static final NodeId OTHER = NodeId.of("n2");
+    private static final FilePath A = FilePath.of("a");
+    private static final Attributes MINE = Attributes.of(Map.of("by", "me"));
+    private static final Attributes THEIRS = Attributes.of(Map.of("by", "them"));
+
+    /** Each entry that the leader's manifest has had. */
+    private final List<FileEntry> written = new ArrayList<>();
+
+    private OneNodesFiles node;
+
+    @BeforeEach
+    void open() throws Exception {
+        node = new OneNodesFiles();
+        node.startPulling();
+        node.log.proposals.clear();
+        node.log.leader.addListener(new ManifestListener() {
+            @Override
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
+                written.addAll(puts);
+            }
+
+            @Override
+            public void attributesChanged(FileEntry entry) {
+                written.add(entry);
+            }
+
+            @Override
+            public void replaced() {}
+        });
+    }
+
+    @AfterEach
+    void close() {
+        node.close();
+    }
+
+    private FileChange change(String text, Attributes attributes) throws Exception {
+        return node.files
+                .change()
+                .put(A, Channels.newChannel(new ByteArrayInputStream(text.getBytes(UTF_8))), attributes);
+    }
+
+    private <T> CompletableFuture<T> run(CompletableFuture<T> call) {
+        node.time.runReady();
+        return call;
+    }
+
+    private void putElsewhere(String text, Attributes attributes) {
+        byte[] bytes = text.getBytes(UTF_8);
+        Sha256 sha256 = Sha256.of(Sha256.newDigest().digest(bytes));
+        Change.Put put = new Change.Put(A, sha256, bytes.length, Instant.EPOCH, attributes, null);
+        node.log.write(OTHER, new Change(node.log.leader.round(), List.of(), List.of(put), ByteString.EMPTY));
+    }
+
+    private void assertNoEffect() throws Exception {
+        node.time.advance(Duration.ofSeconds(10));
+        assertThat(written).isEmpty();
+        assertThat(node.kept()).isEmpty();
+        assertThat(node.files.underWay()).isZero();
+    }
+
+    // Giving up.
+
+    @Test
+    void aPutThatIsCancelledWhileItWaitsForItsQuorumEndsAtOnce(@TempDir Path outside) throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        Path source = Files.writeString(outside.resolve("source"), "1");
+
+        run(node.files.putAsync(A, source, MINE)).cancel(false);
+
+        node.time.runReady();
+        assertThat(node.kept()).isEmpty();
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+        assertNoEffect();
+        assertThat(node.requests).hasSize(1);
+    }
+
+    @Test
+    void anInterruptedCommitHasNoEffect() throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+        FileChange change = change("1", MINE);
+
+        Thread.currentThread().interrupt();
+        assertThatThrownBy(change::commit).isInstanceOf(InterruptedException.class);
+
+        assertNoEffect();
+    }
+
+    @Test
+    void aChangeThatIsCancelledInTheWritersQueueIsNotSent() throws Exception {
+        node.log.fates.add(Fate.LOST);
+        var unused = run(node.writer.awaitCurrent());
+
+        run(change("1", MINE).commitAsync()).cancel(false);
+
+        assertNoEffect();
+    }
+
+    @Test
+    void aDeleteThatIsCancelledInTheWritersQueueIsNotSent() throws Exception {
+        var unused = run(change("1", MINE).commitAsync());
+        node.log.fates.add(Fate.LOST);
+        var unusedToo = run(node.writer.awaitCurrent());
+
+        run(node.files.deleteAsync(A)).cancel(false);
+
+        node.time.advance(Duration.ofSeconds(10));
+        assertThat(node.files.get(A)).isNotNull();
+    }
+
+    @Test
+    void aChangeThatIsCancelledAfterItWasSentKeepsItsBytes() throws Exception {
+        node.log.fates.add(Fate.LOST);
+
+        run(change("1", MINE).commitAsync()).cancel(false);
+
+        node.time.advance(Duration.ofSeconds(10));
+        assertThat(node.published(A)).asString().isEqualTo("1");
+        assertThat(node.kept()).isEmpty();
+    }
+
+    @Test
+    void aCancelledChangeThatExpiresIsNotRepeated() throws Exception {
+        node.log.fates.add(Fate.LOST);
+
+        run(change("1", MINE).commitAsync()).cancel(false);
+        node.log.endRound(OTHER);
+
+        assertNoEffect();
+    }
+
+    // The caller's entry.
+
+    @Test
+    void eachCallerGetsItsOwnEntryIfOneLogEntryWritesAPathSeveralTimes() throws Exception {
+        List<CompletableFuture<List<FileEntry>>> calls = List.of(
+                change("1", MINE).commitAsync(),
+                change("1", THEIRS).commitAsync(),
+                change("1", THEIRS).commitAsync(),
+                change("2", MINE).commitAsync(),
+                change("1", MINE).commitAsync());
+        node.time.runReady();
+
+        assertThat(node.log.proposals).hasSize(1);
+        assertThat(calls)
+                .map(call -> call.getNow(List.of()).get(0))
+                .containsExactly(written.get(0), written.get(1), written.get(1), written.get(2), written.get(3));
+    }
+
+    /** Commits the change and runs {@code afterwards}. This node sees both only in a snapshot. */
+    private CompletableFuture<List<FileEntry>> skipWithSnapshot(FileChange change, Runnable afterwards)
+            throws Exception {
+        node.log.isBehind = true;
+        CompletableFuture<List<FileEntry>> call = run(change.commitAsync());
+        afterwards.run();
+        node.log.installSnapshot();
+        node.log.isBehind = false;
+        node.time.advance(Duration.ofSeconds(31));
+        return call;
+    }
+
+    @Test
+    void aSnapshotWithLaterAttributesLeavesTheCallerItsOwn() throws Exception {
+        assertThat(skipWithSnapshot(change("1", MINE), () -> putElsewhere("1", THEIRS)))
+                .isCompletedWithValue(written.subList(0, 1));
+    }
+
+    @Test
+    void aSnapshotWithLaterContentLeavesTheCallerItsEntryIfThePathWasAbsent() throws Exception {
+        assertThat(skipWithSnapshot(change("1", MINE).expect(A, null), () -> putElsewhere("2", THEIRS)))
+                .isCompletedWithValue(written.subList(0, 1));
+    }
+
+    /** The put has changed nothing here, but the snapshot would be the same if it had made a version. */
+    @Test
+    void aCallerGetsNoInventedEntryIfTheSnapshotDoesNotTell() throws Exception {
+        node.log.isBehind = true;
+        putElsewhere("1", MINE);
+
+        assertThat(skipWithSnapshot(change("1", MINE), () -> putElsewhere("2", THEIRS)))
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .havingCause()
+                .isInstanceOfSatisfying(
+                        OutcomeUnknownException.class,
+                        e -> assertThat(e.later()).isCompletedWithValue(true));
+    }
+}
