@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.WeakHashMap;
 import org.jspecify.annotations.Nullable;
 
 /** The checkers' own book: every content that was ever put, and which version each registration gave it. */
@@ -34,6 +35,9 @@ final class Book {
     private final Set<String> keptNames = new HashSet<>();
     /** Those of files that were registered before the log began again. */
     private final Set<String> formerNames = new HashSet<>();
+
+    /** The digests of large arrays that were compared before. Neither the disks nor the checkers change an array. */
+    private final Map<byte[], Sha256> largeArrays = new WeakHashMap<>();
 
     private int made;
     private int madeLarge;
@@ -91,6 +95,12 @@ final class Book {
     /** The digest of bytes that somebody made; null for others. */
     @Nullable
     Sha256 digestOfKnown(byte[] bytes) {
+        return bytes.length < PrefixDigests.CHUNK_BYTES
+                ? search(bytes)
+                : largeArrays.computeIfAbsent(bytes, this::search);
+    }
+
+    private @Nullable Sha256 search(byte[] bytes) {
         for (Map.Entry<Sha256, byte[]> content : contents.entrySet()) {
             if (Arrays.equals(content.getValue(), bytes)) {
                 return content.getKey();
@@ -104,6 +114,11 @@ final class Book {
         Sha256 digest = digestOfKnown(bytes);
         byte[] known = digest == null ? null : contents.get(digest);
         return known == null ? bytes : known;
+    }
+
+    /** True if {@code bytes} are the content with this digest. */
+    boolean isContent(byte @Nullable [] bytes, Sha256 digest) {
+        return bytes != null && digest.equals(digestOfKnown(bytes));
     }
 
     /** Whether somebody made bytes of this digest; nobody made what has rotted. */

@@ -6,22 +6,20 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.OpenFile;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.store.TrashLimits;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.nio.channels.ReadableByteChannel;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -31,7 +29,9 @@ import java.util.Random;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * Concurrent callers of the whole API, on three paths and with three contents, so that their calls meet. They come in short bursts. After
@@ -51,6 +51,16 @@ final class Callers {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     /** A small disk has this much space besides the files that are there. */
     private static final int MAX_FREE_BYTES = 2 * PrefixDigests.CHUNK_BYTES;
+
+    /** If true, a quarter of the seeds have no hard links. */
+    private static final boolean SOME_LACK_LINKS = false;
+    /** If true, the seeds that lack inodes check that the trash gives way to a put. */
+    private static final boolean TRASH_FREES_INODES = false;
+    /** If true, a put that is cancelled before a quorum has its bytes must have no effect. */
+    private static final boolean EARLY_CANCEL_HAS_NO_EFFECT = false;
+
+    /** A put needs fewer inodes, also with a new directory and its digests. */
+    private static final int INODES_OF_A_PUT = 4;
 
     /** The conditions of a burst. Callers are interrupted and cancel their calls in each. */
     private enum Conditions {
@@ -95,6 +105,9 @@ final class Callers {
         }
     }
 
+    /** A result of {@code lastSwitch} at rest, and the manifest at that time. */
+    private record Switched(long number, Map<FilePath, FileEntry> entries) {}
+
     private final World world;
     private final Kernel kernel;
     private final Faults faults;
@@ -108,13 +121,18 @@ final class Callers {
     /** The nodes that could not open a file after the last burst. */
     private final Set<SimulatedNode> recovering = new HashSet<>();
 
+    private final Map<SimulatedNode, Switched> switches = new HashMap<>();
+    private final boolean hasLinks;
+    /** True if the disks run short of inodes instead of bytes. */
+    private final boolean lacksInodes;
+
     private Conditions conditions = Conditions.CALM;
     private long burstStep;
     /** Half of the calls of a burst use this path and this content. */
     private FilePath hotPath = PATHS.get(0);
 
     private int hotContent;
-    private int calls;
+    private int numbered;
 
     Callers(World world, Disturbance disturbance, Ending ending) {
         this.world = world;
@@ -122,6 +140,8 @@ final class Callers {
         this.faults = world.faults();
         this.disturbance = disturbance;
         this.ending = ending;
+        this.hasLinks = faults.below(4) > 0 || !SOME_LACK_LINKS;
+        this.lacksInodes = faults.below(4) == 0;
         int size = 4 + faults.below(3_000);
         contents.add(world.book().newContent(size));
         contents.add(world.book().newContent(faults.below(8) == 0 ? 0 : size));
@@ -131,18 +151,35 @@ final class Callers {
     /** Returns false if the cluster has not come to rest after a burst. */
     boolean run() {
         faults.end();
+        if (!hasLinks) {
+            world.nodes().forEach(SimulatedNode::refuseLinks);
+        }
         world.nodes().forEach(SimulatedNode::start);
         boolean isAtRest = ending.settle();
         for (int burst = 0; burst < BURSTS && isAtRest; burst++) {
+            while (!world.nodes().stream().allMatch(node -> running(node).knowsMembers())) {
+                kernel.pause(SECOND); // until then, a node rejects puts
+            }
+            Following following = hasLinks && faults.below(6) == 0
+                    ? new Following(running(any(world.nodes())), any(Reads.PREFIXES))
+                    : null;
             burst();
             isAtRest = ending.settle();
             if (isAtRest) {
+                if (following != null) {
+                    following.end();
+                }
                 world.nodes().forEach(this::requireReadable);
+                world.nodes().forEach(this::requireNewSwitch);
                 kernel.pause(
                         faults.below(4) == 0
                                 ? 70 * SECOND
                                 : faults.between(0, SECOND)); // rounds end, and the trash fills
             }
+        }
+        if (isAtRest && lacksInodes && TRASH_FREES_INODES) {
+            putWithoutInodes(any(world.nodes()));
+            isAtRest = ending.settle();
         }
         if (isAtRest) {
             repair();
@@ -159,6 +196,9 @@ final class Callers {
         hotContent = faults.below(contents.size());
         callers.clear();
         disturbed.clear();
+        if (faults.below(8) == 0) {
+            rotUnpublished(any(world.nodes()));
+        }
         switch (conditions) {
             case CALM -> {}
             case LOADED -> {
@@ -167,7 +207,13 @@ final class Callers {
             }
             case SHORT_OF_SPACE -> {
                 hotContent = contents.size() - 1; // the largest
-                world.nodes().forEach(node -> node.leaveFreeBytes(faults.below(MAX_FREE_BYTES)));
+                for (SimulatedNode node : world.nodes()) {
+                    if (lacksInodes) {
+                        node.leaveFreeInodes(faults.below(INODES_OF_A_PUT));
+                    } else {
+                        node.leaveFreeBytes(faults.below(MAX_FREE_BYTES));
+                    }
+                }
             }
             case FAULTY -> faults.begin();
         }
@@ -194,6 +240,33 @@ final class Callers {
                 || (kernel.now() < until && callers.stream().anyMatch(task -> task.state != Task.State.ENDED))) {
             kernel.pause(SECOND / 2);
             world.checks().everyNode();
+        }
+    }
+
+    /** Damages an earlier version, or the bytes of a failed put. A later put of that content must not count on them. */
+    private void rotUnpublished(SimulatedNode node) {
+        FileEntry current = world.log().head().entries().get(hotPath);
+        byte[] content = contents.get(hotContent);
+        if (content.length > 0 && (current == null || contentOf(current) != content)) {
+            node.rotUnpublished(hotPath, world.book().digestOfKnown(content), faults.below(content.length));
+        }
+    }
+
+    /** No inode is free, so the trash must give way. */
+    private void putWithoutInodes(SimulatedNode node) {
+        Life life = running(node);
+        if (node.filesOnlyInTrash() < INODES_OF_A_PUT || !life.knowsMembers()) {
+            return;
+        }
+        conditions = Conditions.SHORT_OF_SPACE;
+        node.leaveFreeInodes(0);
+        FilePath path = FilePath.of("last");
+        Task putting = kernel.spawn(life.process(), "put", () -> life.calls().put(path, contents.get(0)));
+        for (int second = 0; second < TIMEOUT.toSeconds() && putting.state != Task.State.ENDED; second++) {
+            kernel.pause(SECOND);
+        }
+        if (!world.log().head().entries().containsKey(path)) {
+            world.checks().violated(node, "a put lacks inodes although the trash has " + node.filesOnlyInTrash());
         }
     }
 
@@ -244,36 +317,38 @@ final class Callers {
     // The calls.
 
     private void call(Life life) {
-        Calls api = life.calls();
-        int what = faults.below(100);
+        Calls calls = life.calls();
+        int what = faults.below(125);
         FilePath path = faults.below(2) == 0 ? hotPath : any(PATHS);
         if (world.nodes().size() == 1 && what < 8) {
-            largeChange(api, path); // cheap without peers
+            largeChange(calls, path); // cheap without peers
         } else if (what < 22) {
-            put(api, path);
+            put(calls, path);
         } else if (what < 50) {
-            commit(api, "change", (change, request) -> fill(api.files(), change, request));
+            commit(calls, "change", (change, request) -> fill(calls.api(), change, request));
         } else if (what < 56) {
-            api.delete(path);
+            calls.delete(path);
         } else if (what < 64) {
-            recreate(api);
+            recreate(calls);
         } else if (what < 72) {
             overwrite(life, path);
         } else if (what < 76) {
-            api.restore();
+            calls.restore();
         } else if (what < 79) {
-            api.emptyTrash(faults.below(2) == 0 ? "" : path.value());
+            calls.emptyTrash(faults.below(2) == 0 ? "" : path.value());
         } else if (what < 81) {
-            largeChange(api, path);
+            largeChange(calls, path);
         } else if (what < 83) {
-            rewrite(api, path);
+            rewrite(calls, path);
         } else if (what < 90) {
             commit(
-                    api,
+                    calls,
                     "conflict",
                     (change, request) -> add(change, request, path).expect(path, null));
+        } else if (what < 94) {
+            adopt(life);
         } else {
-            read(life, path);
+            calls.make("read", () -> new Reads(life).make(path));
         }
         Thread.interrupted();
     }
@@ -283,46 +358,77 @@ final class Callers {
     }
 
     private Attributes attributes() {
-        return faults.below(2) == 0 ? Attributes.NONE : Attributes.of(Map.of(CALL, String.valueOf(++calls)));
+        return faults.below(2) == 0 ? Attributes.NONE : Attributes.of(Map.of(CALL, String.valueOf(++numbered)));
     }
 
-    private void put(Calls api, FilePath path) {
+    private void put(Calls calls, FilePath path) {
         byte[] content = content();
         Attributes attributes = attributes();
-        boolean isAsync = faults.below(3) == 0;
-        judge(api, "put", request -> {
+        int how = faults.below(8);
+        judge(calls, "put", request -> {
+            FileReplication files = calls.api();
             ReadableByteChannel source = request.put(path, content, attributes);
+            long round = calls.life().manifest().round();
+            Runnable onCancel = () -> {
+                if (EARLY_CANCEL_HAS_NO_EFFECT && isUnproposed(path, content, attributes, round)) {
+                    world.promises().rejected(request);
+                }
+            };
+            if (how == 0) {
+                try (FileChange change = files.change()) {
+                    change.put(path, world.fileWith(content), attributes);
+                    return awaitOrCancel(calls, change.commitAsync(), onCancel);
+                }
+            }
             return List.of(
-                    isAsync
-                            ? awaitOrCancel(api, api.files().putAsync(path, world.fileWith(content), attributes))
-                            : api.files().put(path, source, attributes));
+                    switch (how) {
+                        case 1, 2, 3 ->
+                            awaitOrCancel(calls, files.putAsync(path, world.fileWith(content), attributes), onCancel);
+                        case 4 -> files.put(path, world.fileWith(content), attributes);
+                        default -> files.put(path, source, attributes);
+                    });
         });
     }
 
+    /** True if a put that began in {@code round} cannot have been proposed, because no quorum has had its bytes. */
+    private boolean isUnproposed(FilePath path, byte[] content, Attributes attributes, long round) {
+        Sha256 sha256 = world.book().digestOfKnown(content);
+        List<NodeId> holders = world.nodes().stream()
+                .filter(node -> node.hasIntact(path, sha256) || node.wasDamaged(path))
+                .map(SimulatedNode::id)
+                .toList();
+        return world.log().leader().round() == round
+                && !Checks.isQuorum(holders, Set.copyOf(world.ids()), world.copies())
+                && IntStream.rangeClosed(1, world.log().lastPosition())
+                        .mapToObj(position ->
+                                world.log().changeAt(position).entries().get(path))
+                        .noneMatch(entry -> entry != null && entry.attributes().equals(attributes));
+    }
+
     /** A busy writer. */
-    private void rewrite(Calls api, FilePath path) {
+    private void rewrite(Calls calls, FilePath path) {
         for (int i = 0; i < 15; i++) {
             byte[] content = contents.get(i % 2);
             judge(
-                    api,
+                    calls,
                     "rewrite",
                     request -> List.of(
-                            api.files().put(path, request.put(path, content, Attributes.NONE), Attributes.NONE)));
+                            calls.api().put(path, request.put(path, content, Attributes.NONE), Attributes.NONE)));
             kernel.pause(SECOND / 2);
         }
     }
 
     /** Deletes files, and then puts some paths again in one change, without waiting in between. */
-    private void recreate(Calls api) {
+    private void recreate(Calls calls) {
         List<FileEntry> before =
-                PATHS.stream().map(api.files()::get).filter(Objects::nonNull).toList();
+                PATHS.stream().map(calls.api()::get).filter(Objects::nonNull).toList();
         List<FilePath> paths = somePaths();
         for (FilePath path : somePaths()) {
-            api.make("delete", () -> {
-                var unused = api.files().deleteAsync(path);
+            calls.make("delete", () -> {
+                var unused = calls.api().deleteAsync(path);
             });
         }
-        commit(api, "recreate", (change, request) -> {
+        commit(calls, "recreate", (change, request) -> {
             for (FilePath path : paths) {
                 byte[] content = before.stream()
                         .filter(entry -> entry.path().equals(path) && faults.below(2) == 0)
@@ -341,8 +447,8 @@ final class Callers {
     }
 
     /** A change that stays open for a while. Its other files are equal in each change, so most do not travel again. */
-    private void largeChange(Calls api, FilePath path) {
-        commit(api, "large change", (change, request) -> {
+    private void largeChange(Calls calls, FilePath path) {
+        commit(calls, "large change", (change, request) -> {
             add(change, request, path);
             for (int i = 0; i < LARGE_CHANGE_FILES; i++) {
                 FilePath other = FilePath.of("tree/" + i);
@@ -362,6 +468,50 @@ final class Callers {
             while (registering.state != Task.State.ENDED) {
                 kernel.pause(SECOND / 50);
             }
+        }
+    }
+
+    /** Writes a new file in place, finds it among the unregistered ones, and registers it. A task of its own is not interrupted. */
+    private void adopt(Life life) {
+        if (conditions != Conditions.CALM) {
+            return;
+        }
+        Calls calls = life.calls();
+        String directory = "in-place/" + ++numbered + "/";
+        FilePath path = FilePath.of(directory + "file");
+        byte[] content = content();
+        kernel.spawn(
+                life.process(),
+                "adopt",
+                () -> calls.make("adopt", () -> {
+                    if (!life.node().place(path, content)) {
+                        return;
+                    }
+                    requireUnregistered(calls, directory, List.of(path));
+                    if (faults.below(2) == 0) {
+                        FileReplication.TreeResult tree =
+                                calls.await(calls.api().registerTreeAsync(directory, Attributes.NONE));
+                        if (!tree.equals(new FileReplication.TreeResult(1, 0, 0, Map.of()))) {
+                            world.checks().violated(life.node(), "a tree of one file has the result " + tree);
+                        }
+                    } else {
+                        calls.put("register", request -> {
+                            request.reuse(path, content, Attributes.NONE);
+                            try (FileChange change = calls.api().change()) {
+                                return change.register(path, Attributes.NONE).commit();
+                            }
+                        });
+                    }
+                    requireUnregistered(calls, directory, List.of());
+                    calls.delete(path);
+                }));
+    }
+
+    private void requireUnregistered(Calls calls, String prefix, List<FilePath> expected) throws StorageException {
+        List<FilePath> found = new ArrayList<>();
+        calls.api().unregistered(prefix, found::add);
+        if (!found.equals(expected)) {
+            world.checks().violated(calls.node(), "the unregistered files are " + expected + ", not " + found);
         }
     }
 
@@ -439,35 +589,50 @@ final class Callers {
                 throws IOException, StorageException, InterruptedException;
     }
 
-    private void commit(Calls api, String name, Filling filling) {
-        judge(api, name, request -> {
-            try (FileChange change = api.files().change()) {
+    private void commit(Calls calls, String name, Filling filling) {
+        judge(calls, name, request -> {
+            try (FileChange change = calls.api().change()) {
                 filling.fill(change, request);
-                return switch (faults.below(20)) {
+                ByteString attached = ByteString.copyFromUtf8(faults.below(8) == 0 ? "call " + ++numbered : "");
+                if (!attached.isEmpty()) {
+                    change.attach(attached.toByteArray());
+                }
+                List<FileEntry> entries = switch (faults.below(20)) {
                     case 0 ->
                         throw new ChangeRefusedException(
                                 ChangeRefusedException.Reason.CONFLICT, "The caller drops it", Map.of());
-                    case 1, 2 -> awaitOrCancel(api, api.files().commitIf(change, () -> faults.below(4) > 0));
-                    case 3, 4, 5, 6, 7, 8 -> awaitOrCancel(api, change.commitAsync());
+                    case 1, 2 -> awaitOrCancel(calls, calls.api().commitIf(change, () -> faults.below(4) > 0));
+                    case 3, 4, 5, 6, 7, 8 -> awaitOrCancel(calls, change.commitAsync());
                     default -> change.commit();
                 };
+                if (!attached.isEmpty() && !world.wasAttached(attached)) {
+                    world.checks().violated(calls.node(), "a change was committed without its attached bytes");
+                }
+                return entries;
             }
         });
     }
 
-    private <T> T awaitOrCancel(Calls api, CompletableFuture<T> result)
+    private <T> T awaitOrCancel(Calls calls, CompletableFuture<T> result)
+            throws IOException, StorageException, InterruptedException {
+        return awaitOrCancel(calls, result, () -> {});
+    }
+
+    private <T> T awaitOrCancel(Calls calls, CompletableFuture<T> result, Runnable onCancel)
             throws IOException, StorageException, InterruptedException {
         if (faults.below(4) == 0) {
             disturbed.add(kernel.current());
             kernel.pause(faults.between(0, faults.below(2) == 0 ? 1_000 : SECOND / 50));
-            result.cancel(true);
+            if (result.cancel(true)) {
+                onCancel.run();
+            }
         }
-        return api.await(result);
+        return calls.await(result);
     }
 
     /** Makes a call that puts files. If its caller supplies the bytes and nothing fails, only a conflict may reject it. */
-    private void judge(Calls api, String name, Calls.Put put) {
-        api.put(name, request -> {
+    private void judge(Calls calls, String name, Calls.Put put) {
+        calls.put(name, request -> {
             try {
                 return put.make(request);
             } catch (IOException | StorageException e) {
@@ -482,9 +647,9 @@ final class Callers {
                         && !disturbed.contains(kernel.current())) {
                     world.checks()
                             .violated(
-                                    api.node(),
+                                    calls.node(),
                                     "a put failed, although only other callers were disturbed"
-                                            + world.promises().causeOfLostDigests(api.node()) + ": " + e);
+                                            + world.promises().causeOfLostDigests(calls.node()) + ": " + e);
                 }
                 throw e;
             }
@@ -493,58 +658,15 @@ final class Callers {
 
     // Reads.
 
-    private void read(Life life, FilePath path) {
-        Calls api = life.calls();
-        LocalFileReplication files = api.files();
-        FileEntry entry = files.get(path);
-        int what = faults.below(entry == null ? 2 : 6);
-        api.make("read", () -> {
-            switch (what) {
-                case 0 -> {
-                    long committed = world.log().lastIndex();
-                    api.await(files.awaitCurrent());
-                    if (life.manifest().appliedIndex() < committed) {
-                        world.checks()
-                                .violated(
-                                        life.node(),
-                                        "awaitCurrent completed before entry " + committed + " was applied");
-                    }
-                }
-                case 1 -> view(life);
-                case 2 -> api.await(files.awaitLocal(path, Duration.ofSeconds(5)));
-                case 3 -> api.await(files.awaitCopies(entry, 1, Duration.ofSeconds(5)));
-                case 4 -> files.verify(entry, 0);
-                default -> requireContent(life, entry, files.open(entry));
-            }
-        });
-    }
-
-    private void view(Life life) throws StorageException, InterruptedException {
-        Path directory = Path.of("view-" + ++calls);
-        FileReplication.View view = life.calls().files().view("", directory, Duration.ofSeconds(5));
-        Map<String, byte[]> shown = life.node().takeView(directory);
-        List<FileEntry> wanted = world.log().stateAt(view.logIndex()).entries().values().stream()
-                .filter(life.node()::wants)
-                .toList();
-        boolean isRight = view.files().equals(wanted)
-                && shown.size() == wanted.size()
-                && wanted.stream()
-                        .allMatch(entry -> Arrays.equals(shown.get(entry.path().value()), contentOf(entry))
-                                || life.node().damagedAt() >= 0);
-        if (!isRight) {
-            world.checks().violated(life.node(), "a view is not the manifest at its index: " + view);
-        }
-    }
-
-    private void requireContent(Life life, FileEntry entry, OpenFile file) throws StorageException {
-        try (file) {
-            ByteBuffer bytes = ByteBuffer.allocate((int) entry.sizeBytes());
-            while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
-                kernel.note("read", bytes.position());
-            }
-            if (!Arrays.equals(bytes.array(), contentOf(entry)) && life.node().damagedAt() < 0) {
-                world.checks().violated(life.node(), "a reader of " + entry + " got other bytes");
-            }
+    /** The number has changed if the manifest has, also across a restart. */
+    private void requireNewSwitch(SimulatedNode node) {
+        Switched now = new Switched(
+                running(node).calls().api().lastSwitch(), world.log().head().entries());
+        Switched before = switches.put(node, now);
+        if (before != null
+                && before.number() == now.number()
+                && !before.entries().equals(now.entries())) {
+            world.checks().violated(node, "lastSwitch is still " + now.number() + ", although files have changed");
         }
     }
 
@@ -558,7 +680,7 @@ final class Callers {
                 recovering.add(node);
             } else if (entry != null && node.wants(entry)) {
                 try {
-                    life.calls().files().open(entry).close();
+                    life.calls().api().open(entry).close();
                 } catch (IOException | StorageException e) {
                     recovering.add(node);
                     if (isHealthy
@@ -582,9 +704,9 @@ final class Callers {
                     life.process(),
                     "repair",
                     () -> life.calls().make("verify", () -> {
-                        for (FileEntry entry : life.calls().files().list("", null, Manifest.MAX_PAGE)) {
+                        for (FileEntry entry : life.calls().api().list("", null, Manifest.MAX_PAGE)) {
                             if (node.injured().contains(entry.path())) {
-                                var unused = life.calls().files().verify(entry, 0);
+                                var unused = life.calls().api().verify(entry, 0);
                             }
                         }
                         life.puller().runCatchUp();

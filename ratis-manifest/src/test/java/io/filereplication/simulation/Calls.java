@@ -23,6 +23,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
 
 /** The application's calls of the real {@link FileReplication} in one life. Each method blocks, and any call may fail. */
 final class Calls {
@@ -33,7 +34,8 @@ final class Calls {
     private final SimulatedNode node;
     private final World world;
     private final Kernel kernel;
-    private final LocalFileReplication files;
+    private final LocalFileReplication local;
+    private final FileReplication files;
     private final List<String> running = new ArrayList<>();
 
     /** One call of the API. */
@@ -51,14 +53,25 @@ final class Calls {
         this.node = life.node();
         this.world = node.world();
         this.kernel = world.kernel();
-        this.files = files;
+        this.local = files;
+        this.files = CallRecorder.wrap(FileReplication.class, files, world.returned());
     }
 
     SimulatedNode node() {
         return node;
     }
 
+    Life life() {
+        return life;
+    }
+
+    /** For the checkers and the operator. */
     LocalFileReplication files() {
+        return local;
+    }
+
+    /** The same for the application, whose calls are recorded. */
+    FileReplication api() {
         return files;
     }
 
@@ -172,7 +185,17 @@ final class Calls {
     }
 
     void delete(FilePath path) {
-        make("delete", () -> files.delete(path));
+        make("delete", () -> {
+            ReplicatedLog log = world.log();
+            int before = log.lastPosition();
+            boolean wasRegistered = files.delete(path);
+            boolean isRight = IntStream.rangeClosed(wasRegistered ? before + 1 : before, log.lastPosition())
+                    .anyMatch(at -> !log.changeAt(at).entries().containsKey(path)
+                            && (!wasRegistered || log.changeAt(at).paths().contains(path)));
+            if (!isRight && !life.process().hasEnded()) {
+                world.checks().violated(node, "the delete of " + path + " has the wrong result " + wasRegistered);
+            }
+        });
     }
 
     /**
@@ -234,9 +257,7 @@ final class Calls {
     /** Takes a deleted or replaced file back, as an operator does. */
     void restore() {
         put("restore", request -> {
-            List<DeletedFile> versions = files.versions("").stream()
-                    .filter(file -> node.keepsWhole(file.entry()))
-                    .toList();
+            List<DeletedFile> versions = files.versions("");
             if (versions.isEmpty()) {
                 return List.of();
             }
@@ -244,10 +265,15 @@ final class Calls {
             FileEntry entry = one.entry();
             world.faults().felt(FaultKind.RESTORED, node);
             request.reuse(entry.path(), world.book().contentOf(entry.sha256()), entry.attributes());
+            long step = kernel.steps();
             try (FileChange change = files.change()) {
-                return change.restore(one)
-                        .expect(entry.path(), files.get(entry.path()))
-                        .commit();
+                change.restore(one);
+                if (!node.keepsWhole(entry)
+                        && !node.hasIntact(entry.path(), entry.sha256())
+                        && node.damagedAt() < step) {
+                    world.checks().violated(node, entry + " is restored from damaged bytes");
+                }
+                return change.expect(entry.path(), files.get(entry.path())).commit();
             }
         });
     }
@@ -263,7 +289,7 @@ final class Calls {
     /** Says that the manifest is right, although the files here belong to another history. */
     void acceptManifest() {
         if (life.files().distrust() != null && !running.contains("accept")) {
-            make("accept", () -> await(files.acceptManifestAsync()));
+            make("accept", () -> await(local.acceptManifestAsync()));
         }
     }
 }

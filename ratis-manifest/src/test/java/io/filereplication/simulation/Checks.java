@@ -145,9 +145,7 @@ final class Checks {
         for (SimulatedNode node : world.nodes()) {
             // The origin has kept its own bytes, so the application's file at the path does not matter there.
             boolean isOverwritten = node.wasOverwritten(path, round);
-            if (isOverwritten
-                    ? node != origin.node() || node.hasIntact(path, sha256)
-                    : node.hasBytes(path, sha256, content)) {
+            if (isOverwritten ? node != origin.node() || node.hasIntact(path, sha256) : node.hasBytes(path, sha256)) {
                 holders.add(node.id());
             }
         }

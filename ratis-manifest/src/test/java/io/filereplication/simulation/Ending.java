@@ -58,6 +58,8 @@ final class Ending {
         }
         if (unrest == null && world.faults().below(ONE_WAITS_FOR_A_DAY) == 0) {
             unrest = waitForADay();
+        } else if (unrest == null && world.variant().hasCallers()) {
+            losePower(world.nodes().get(world.faults().below(world.nodes().size())));
         }
         close(unrest);
     }
@@ -171,6 +173,14 @@ final class Ending {
             node.close(life);
             node.start();
         }
+    }
+
+    /** The trash must keep its files, and the emptied ones must stay gone. */
+    private void losePower(SimulatedNode node) {
+        node.lostPower();
+        node.die();
+        node.start();
+        var unused = settle();
     }
 
     /** Deleted files cannot be restored any more, so nothing is kept. */

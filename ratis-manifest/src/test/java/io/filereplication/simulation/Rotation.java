@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.RotatedSecrets;
 import java.io.IOException;
@@ -8,7 +9,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 
 /**
  * The secrets of all nodes, each in a file of its own, and the operator who rotates them as {@link ClusterSecrets} says: a
@@ -95,11 +95,8 @@ final class Rotation implements AutoCloseable {
 
     @Override
     public void close() {
-        try (Stream<Path> files = Files.list(directory)) {
-            for (Path file : files.toList()) {
-                Files.delete(file);
-            }
-            Files.delete(directory);
+        try {
+            Trees.delete(directory);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

@@ -99,7 +99,8 @@ final class SeedRange {
         try {
             return Simulation.run(seed, variants.get(), pool, Trace.silent(), wanted);
         } catch (RuntimeException | Error e) {
-            return new Simulation.Outcome(seed, 0, 0, 0, 0, new FaultTable(), Set.of(), List.of(String.valueOf(e)));
+            return new Simulation.Outcome(
+                    seed, 0, 0, 0, 0, new FaultTable(), Set.of(), Set.of(), List.of(String.valueOf(e)));
         }
     }
 

@@ -183,7 +183,17 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public Writer write(String name) throws StorageException {
-        return call("open to write", name, true, () -> new Writing(name, disk.write(name)));
+        return call("open to write", name, true, () -> {
+            requireInode(name);
+            return new Writing(name, disk.write(name));
+        });
+    }
+
+    private void requireInode(String name) throws StorageException {
+        if (node.freeInodes() == 0 && disk.stat(name) == null) {
+            faults.felt(FaultKind.DISK_FULL, node);
+            throw new StorageException(StorageException.Kind.NO_ROOM, "Injected: no inode for " + name);
+        }
     }
 
     @Override
@@ -207,6 +217,9 @@ final class SimulatedDisk implements Disk {
     @Override
     public void show(Map<String, String> links, Path directory) throws StorageException {
         node.showView(directory, read("show", "", () -> {
+            if (!node.hasLinks() && !links.isEmpty()) {
+                throw new StorageException(StorageException.Kind.NO_LINKS, "One name for each file");
+            }
             Map<String, byte[]> files = new TreeMap<>();
             for (Map.Entry<String, String> link : links.entrySet()) {
                 byte[] bytes = disk.bytes(link.getValue());
@@ -269,7 +282,10 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public void makeDirectory(String name) throws StorageException {
-        change("make directory", name, () -> disk.makeDirectory(name));
+        change("make directory", name, () -> {
+            requireInode(name);
+            disk.makeDirectory(name);
+        });
     }
 
     @Override

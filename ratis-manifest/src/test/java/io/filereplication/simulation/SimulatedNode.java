@@ -23,11 +23,14 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A machine of the cluster: its disk, its Raft log and snapshot, and at most one life of the process on it. */
 final class SimulatedNode {
+    private static final Pattern CONTENT_NAME = Pattern.compile("[0-9a-f]{64}-[0-9a-f]{16}$");
+
     private final World world;
     private final int number;
     private final NodeId id;
@@ -88,6 +91,9 @@ final class SimulatedNode {
     private final Set<FilePath> replacing = new TreeSet<>();
     /** Other programs have used this much of the disk. */
     private long foreignBytes;
+
+    private long maxInodes = Long.MAX_VALUE;
+    private boolean hasLinks = true;
 
     private final Map<Path, Map<String, byte[]>> views = new HashMap<>();
 
@@ -301,10 +307,11 @@ final class SimulatedNode {
         maxFreeBytes = bytes;
     }
 
-    /** False also ends {@link #leaveFreeBytes}. */
+    /** False also ends {@link #leaveFreeBytes} and {@link #leaveFreeInodes}. */
     void full(boolean is) {
         full = is;
         foreignBytes = is ? foreignBytes : 0;
+        maxInodes = is ? maxInodes : Long.MAX_VALUE;
     }
 
     /** Another program fills the disk, except for so many bytes and the part that the store leaves free. */
@@ -322,13 +329,37 @@ final class SimulatedNode {
         return foreignBytes;
     }
 
-    /** The store has linked these files into a directory. */
-    void showView(Path directory, Map<String, byte[]> files) {
+    /** Another program takes all inodes but so many. */
+    void leaveFreeInodes(int inodes) {
+        maxInodes = (long) disk.usedInodes() + inodes;
+        wasFull = true;
+    }
+
+    /** The number of files and directories that can be created; {@link Long#MAX_VALUE} without a limit. */
+    long freeInodes() {
+        return maxInodes == Long.MAX_VALUE ? maxInodes : Math.max(0, maxInodes - disk.usedInodes());
+    }
+
+    /** The disk has no hard links. */
+    void refuseLinks() {
+        hasLinks = false;
+        disk.refuseLinks();
+    }
+
+    boolean hasLinks() {
+        return hasLinks;
+    }
+
+    /** The store has linked these files into a directory. A directory with an absolute path is also created, without its files. */
+    void showView(Path directory, Map<String, byte[]> files) throws StorageException {
+        if (directory.isAbsolute() && !directory.toFile().mkdir()) {
+            throw new StorageException("Cannot create " + directory);
+        }
         views.put(directory, files);
     }
 
-    Map<String, byte[]> takeView(Path directory) {
-        return Objects.requireNonNull(views.remove(directory), "No such view");
+    Map<String, byte[]> viewAt(Path directory) {
+        return Objects.requireNonNull(views.get(directory), "No such view");
     }
 
     /** True if each read of a file's bytes returns a flipped bit. The bytes on the disk are right. */
@@ -418,6 +449,43 @@ final class SimulatedNode {
         world.faults().felt(FaultKind.ROT, this);
     }
 
+    /** Flips a bit of this content in {@code kept/} or in the trash, unless the file has another name. */
+    void rotUnpublished(FilePath path, Sha256 sha256, int offset) {
+        for (String name : soleNames("kept", "trash")) {
+            if (name.endsWith(MemoryDisk.nameOf(path, sha256))) {
+                damaged.add(path);
+                damagedAt = world.kernel().steps();
+                disk.rot(name, offset);
+                rotten.add(disk.bytes(name));
+                world.checks().misreads(); // peers may get to see the bytes
+                world.faults().felt(FaultKind.ROT, this);
+            }
+        }
+    }
+
+    /** The number of inodes that the versions in the trash could give back. */
+    int filesOnlyInTrash() {
+        return soleNames("trash").size();
+    }
+
+    /** The contents below these directories of the store whose files have no other name. */
+    private List<String> soleNames(String... directories) {
+        List<String> names = new ArrayList<>();
+        try {
+            for (String directory : directories) {
+                for (String each : disk.ownNames(directory)) {
+                    String name = FilePath.RESERVED_SEGMENT + "/" + directory + "/" + each;
+                    if (CONTENT_NAME.matcher(each).find() && !disk.hasSecondName(name)) {
+                        names.add(name);
+                    }
+                }
+            }
+        } catch (StorageException e) {
+            throw new IllegalStateException(e);
+        }
+        return names;
+    }
+
     /** Whether the path shows bytes that have rotted, or were placed there and not registered. */
     boolean isInjured(FilePath path, byte[] bytes) {
         if (rotten.stream().anyMatch(bad -> Arrays.equals(bad, bytes))) {
@@ -486,6 +554,11 @@ final class SimulatedNode {
     /** Files that the journal does not know, unless they were registered since: nobody may delete them. */
     Set<FilePath> unrecorded() {
         return unrecorded;
+    }
+
+    /** True if the path has, or once had, a file that the journal did not know. */
+    boolean wasUnrecorded(FilePath path) {
+        return unrecorded.contains(path) || wereUnrecorded.contains(path);
     }
 
     /** The store has given the path another file, or none. Returns whether the one before was injured. */
@@ -613,22 +686,20 @@ final class SimulatedNode {
                                 .filter(each -> each.endsWith(name))
                                 .map(each -> "trash/" + each))
                 .map(place -> disk.bytes(FilePath.RESERVED_SEGMENT + "/" + place))
-                .anyMatch(bytes -> Arrays.equals(bytes, world.book().contentOf(entry.sha256())));
+                .anyMatch(bytes -> world.book().isContent(bytes, entry.sha256()));
     }
 
     /** True if this content of the path is kept or published. */
     boolean hasIntact(FilePath path, Sha256 sha256) {
-        byte[] content = world.book().contentOf(sha256);
-        return Arrays.equals(
-                        disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256)), content)
-                || Arrays.equals(disk.bytes(path.value()), content);
+        String kept = FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256);
+        return world.book().isContent(disk.bytes(kept), sha256)
+                || world.book().isContent(disk.bytes(path.value()), sha256);
     }
 
     /** True if this content of the path is on the disk, or was until the disturbance changed it. */
-    boolean hasBytes(FilePath path, Sha256 sha256, byte @Nullable [] content) {
+    boolean hasBytes(FilePath path, Sha256 sha256) {
         byte[] kept = disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256));
-        return Arrays.equals(kept, content)
-                || Arrays.equals(disk.bytes(path.value()), content)
+        return hasIntact(path, sha256)
                 || injured.contains(path)
                 || rotten.stream().anyMatch(bad -> Arrays.equals(bad, kept));
     }

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Set;
 import java.util.SplittableRandom;
@@ -20,6 +21,7 @@ final class Simulation {
      *
      * @param trace the number that two runs of the same seed must agree on
      * @param steps how often somebody else could have gone on
+     * @param returned the methods of the API that have returned to an application
      */
     record Outcome(
             long seed,
@@ -29,6 +31,7 @@ final class Simulation {
             long virtualNanos,
             FaultTable faults,
             Set<KnownFault> knownFaults,
+            Set<Method> returned,
             List<String> violations) {}
 
     private Simulation() {}
@@ -76,6 +79,7 @@ final class Simulation {
                 kernel.now(),
                 world.faults().table(),
                 world.checks().knownFaults(),
+                world.returned(),
                 world.violations());
     }
 }

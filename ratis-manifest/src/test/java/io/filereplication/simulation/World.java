@@ -15,11 +15,14 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -41,6 +44,8 @@ final class World {
     private final Variant variant;
     private final int copies;
     private final List<SimulatedNode> nodes = new ArrayList<>();
+    private final Set<Method> returned = new HashSet<>();
+    private final Set<ByteString> attached = new HashSet<>();
     private SimulatedProcess leader;
 
     World(Kernel kernel, long seed, int nodeCount, Variant variant, Wanted wanted) {
@@ -119,6 +124,16 @@ final class World {
         return violations;
     }
 
+    /** The methods of the API that have returned to an application. */
+    Set<Method> returned() {
+        return returned;
+    }
+
+    /** True if a change with these bytes for the application has taken effect. */
+    boolean wasAttached(ByteString bytes) {
+        return attached.contains(bytes);
+    }
+
     Readers readers() {
         return readers;
     }
@@ -193,6 +208,9 @@ final class World {
         for (int i = 0; isNew && i < entry.getChanges().getChangesCount(); i++) {
             ChangeProto change = entry.getChanges().getChanges(i);
             promises.decided(proposer, change, session.outcome(i));
+            if (session.outcome(i) == Outcome.DONE) {
+                attached.add(change.getApplication());
+            }
             for (PutProto put : session.outcome(i) == Outcome.DONE ? change.getPutsList() : List.<PutProto>of()) {
                 FilePath path = FilePath.of(put.getPath().toStringUtf8());
                 Sha256 sha256 = Sha256.of(put.getSha256().toByteArray());

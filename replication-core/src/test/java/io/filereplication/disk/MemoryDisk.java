@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -92,6 +93,7 @@ public final class MemoryDisk implements Disk {
             return copy;
         }
 
+        /** May keep the array. */
         void write(byte[] bytes, long position) {
             int used = bytes.length;
             while (used >= ZEROS.length
@@ -102,7 +104,9 @@ public final class MemoryDisk implements Disk {
             while (used > 0 && bytes[used - 1] == 0 && position + used > data.length) {
                 used--;
             }
-            if (used > 0) {
+            if (position == 0 && used == bytes.length && used >= data.length) {
+                data = bytes;
+            } else if (used > 0) {
                 int end = Math.toIntExact(position + used);
                 data = Arrays.copyOf(data, Math.max(data.length, end));
                 System.arraycopy(bytes, 0, data, Math.toIntExact(position), used);
@@ -172,9 +176,13 @@ public final class MemoryDisk implements Disk {
 
     /** A change of one name, which now has another file or none. */
     private record Change(
-            String name, @Nullable Node before, @Nullable Node after) {
+            String name, @Nullable Node before, @Nullable Node after, int directoryLength) {
+        Change(String name, @Nullable Node before, @Nullable Node after) {
+            this(name, before, after, Math.max(0, name.lastIndexOf('/')));
+        }
+
         boolean isIn(String directory) {
-            return Math.max(0, name.lastIndexOf('/')) == directory.length() && name.startsWith(directory);
+            return directoryLength == directory.length() && name.startsWith(directory);
         }
     }
 
@@ -182,6 +190,9 @@ public final class MemoryDisk implements Disk {
     private final TreeMap<String, Node> names = new TreeMap<>();
     /** Changes of names without an fsync, in order. A rename is a group of two changes. */
     private final List<List<Change>> undurable = new ArrayList<>();
+
+    /** Saves the search for most new inodes. */
+    private final Set<Long> everUsedIds = new HashSet<>();
 
     private final List<String> steps = new ArrayList<>();
     private final Set<Object> open = Collections.newSetFromMap(new IdentityHashMap<>());
@@ -220,8 +231,9 @@ public final class MemoryDisk implements Disk {
                             change.name(),
                             change.before() == null ? null : nodes.computeIfAbsent(change.before(), Node::copy),
                             change.after() == null ? null : nodes.computeIfAbsent(change.after(), Node::copy)))
-                    .toList());
+                    .collect(Collectors.toCollection(ArrayList::new)));
         }
+        copy.everUsedIds.addAll(everUsedIds);
         copy.refusesLinks = refusesLinks;
         copy.folding = folding;
         return copy;
@@ -518,14 +530,14 @@ public final class MemoryDisk implements Disk {
                 .toList();
     }
 
-    /** Returns the bytes of a file, or null if there is no such file. */
+    /** Returns the bytes of a file, or null if there is no such file. The caller must not change them. */
     public synchronized byte @Nullable [] bytes(String name) {
         Node node = names.get(name);
         return node == null || node.isDirectory ? null : bytes(node);
     }
 
     private static byte[] bytes(Node node) {
-        return Arrays.copyOf(node.data, Math.toIntExact(node.length));
+        return node.data.length == node.length ? node.data : Arrays.copyOf(node.data, Math.toIntExact(node.length));
     }
 
     /** Writes a file as another program would. Durable. */
@@ -535,7 +547,7 @@ public final class MemoryDisk implements Disk {
             names.putIfAbsent(name.substring(0, slash), new Node(0, true));
         }
         Node file = new Node(freeId("placed " + name), false);
-        file.write(content, 0);
+        file.write(content.clone(), 0);
         file.sync();
         names.put(name, file);
     }
@@ -573,6 +585,11 @@ public final class MemoryDisk implements Disk {
         return Objects.requireNonNull(names.get(path.value()), path.value()).id;
     }
 
+    /** Returns the number of files and directories. A file with several names counts once. */
+    public synchronized int usedInodes() {
+        return Set.copyOf(names.values()).size();
+    }
+
     /** Fills the disk, so that no file can grow. */
     public synchronized void fill() {
         isFull = true;
@@ -583,6 +600,7 @@ public final class MemoryDisk implements Disk {
         Map<Node, Node> moved = new HashMap<>();
         names.replaceAll((name, node) -> moved.computeIfAbsent(node, old -> {
             Node copy = new Node(old.isDirectory ? 0 : old.id + 1_000_000_007L, old.isDirectory);
+            everUsedIds.add(copy.id);
             copy.data = old.data;
             copy.length = old.length;
             copy.modified = old.modified;
@@ -673,13 +691,13 @@ public final class MemoryDisk implements Disk {
                 names.put(change.name(), after);
             }
         }
-        undurable.add(List.of(changes));
+        undurable.add(new ArrayList<>(List.of(changes)));
         changed();
     }
 
     private long freeId(String name) {
         long id = (name.hashCode() & 0xffffffffL) * 1_000 + 1;
-        while (isUsed(id)) {
+        while (!everUsedIds.add(id) && isUsed(id)) {
             id++;
         }
         return id;
@@ -923,20 +941,15 @@ public final class MemoryDisk implements Disk {
                 last.merge(step.get(1).name(), at, Math::max);
             }
         }
-        List<List<Change>> left = new ArrayList<>();
         for (int i = 0; i < undurable.size(); i++) {
-            List<Change> step = new ArrayList<>(2);
-            for (Change change : undurable.get(i)) {
-                if (last.getOrDefault(change.name(), -1) < i) {
-                    step.add(change);
+            List<Change> step = undurable.get(i);
+            for (int j = step.size() - 1; j >= 0; j--) {
+                if (last.getOrDefault(step.get(j).name(), -1) >= i) {
+                    step.remove(j);
                 }
             }
-            if (!step.isEmpty()) {
-                left.add(step);
-            }
         }
-        undurable.clear();
-        undurable.addAll(left);
+        undurable.removeIf(List::isEmpty);
     }
 
     @Override

@@ -1,0 +1,37 @@
+package io.filereplication.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileChange;
+import io.filereplication.FileReplication;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** A new method of the API needs a call in {@link Callers} or {@link Reads}, and a check of its result. */
+@Tag("slow")
+final class EveryCallTest {
+    /** About ten seeds are enough. */
+    private static final int MAX_SEEDS = 100;
+
+    @Test
+    void theCallersUseEveryMethodOfTheApi() {
+        Simulation.prepare();
+        Set<Method> unused = new HashSet<>(List.of(FileReplication.class.getMethods()));
+        unused.addAll(List.of(FileChange.class.getMethods()));
+        unused.removeIf(method -> Modifier.isStatic(method.getModifiers()));
+
+        try (CarrierPool pool = new CarrierPool("calls")) {
+            for (long seed = 1; seed <= MAX_SEEDS && !unused.isEmpty(); seed++) {
+                unused.removeAll(Simulation.run(seed, Variant.CALLERS, pool, Trace.silent())
+                        .returned());
+            }
+        }
+
+        assertThat(unused).as("The methods that have never returned").isEmpty();
+    }
+}
