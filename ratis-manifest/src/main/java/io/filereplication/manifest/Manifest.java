@@ -21,6 +21,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
@@ -55,6 +56,7 @@ public final class Manifest implements ManifestView {
 
     private final GroupId group;
     private final int supportedFormat;
+    private final ExpiredChanges expired;
     private final ManifestCounters counters = new ManifestCounters();
     private final List<ManifestListener> listeners = new CopyOnWriteArrayList<>();
     /** The thread that is calling listeners now, or null. */
@@ -86,8 +88,18 @@ public final class Manifest implements ManifestView {
         this(group, LogEntries.FORMAT);
     }
 
+    /** Creates a manifest with another clock for {@link #isRoundAwaited}, for simulations. Internal: not for applications. */
+    public Manifest(GroupId group, LongSupplier nanoTime) {
+        this(group, LogEntries.FORMAT, nanoTime);
+    }
+
     /** Creates a manifest that behaves like another build, for tests. */
     Manifest(GroupId group, int supportedFormat) {
+        this(group, supportedFormat, System::nanoTime);
+    }
+
+    private Manifest(GroupId group, int supportedFormat, LongSupplier nanoTime) {
+        this.expired = new ExpiredChanges(nanoTime);
         this.group = Objects.requireNonNull(group, "group");
         this.supportedFormat = supportedFormat;
         this.log = NodeLog.of(group, System::nanoTime);
@@ -175,8 +187,11 @@ public final class Manifest implements ManifestView {
                 index, new ArrayList<>(), new ArrayList<>(), isWatched(writer) ? new ArrayList<>() : null);
         if (entry != null && writer != null && entry.getFormat() >= 1 && entry.getFormat() <= target.enabledFormat()) {
             midChange = LogEntries.hasSeveralPaths(entry);
-            boolean hadEffect = target.apply(index, writer, entry, effects);
-            counters.count(hadEffect ? target.session(writer) : null);
+            Session session = target.apply(index, writer, entry, effects) ? target.session(writer) : null;
+            counters.count(session);
+            if (session != null) {
+                expired.applied(entry, session);
+            }
         } else {
             unreadable(index);
         }
@@ -397,6 +412,22 @@ public final class Manifest implements ManifestView {
     @Override
     public long round() {
         return state.round();
+    }
+
+    /** Returns true if the round should not end yet, because an expired change is being repeated. Internal: not for applications. */
+    public boolean isRoundAwaited() {
+        return expired.delayRound();
+    }
+
+    /** Returns the entry that the leader appends for {@code proposal}. A member of 0.4.0 or older does not wait for expired changes by itself. */
+    ByteString admit(ByteString proposal) {
+        LogEntryProto entry = isRoundAwaited() ? LogEntries.parse(proposal) : null;
+        return entry == null || entry.getChanges().getEndsRound() == 0
+                ? proposal
+                : entry.toBuilder()
+                        .setChanges(entry.getChanges().toBuilder().clearEndsRound())
+                        .build()
+                        .toByteString();
     }
 
     @Override

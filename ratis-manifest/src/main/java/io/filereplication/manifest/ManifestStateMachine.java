@@ -294,12 +294,13 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     @Override
     public TransactionContext startTransaction(RaftClientRequest request) {
+        ByteString proposal = request.getMessage().getContent();
         TransactionContext transaction = TransactionContext.newBuilder()
                 .setStateMachine(this)
                 .setClientRequest(request)
+                .setLogData(manifest.admit(proposal))
                 .build();
         StoppedBefore reason = manifest.stopped();
-        ByteString proposal = request.getMessage().getContent();
         String rejection = manifest.refusal(proposal);
         if (reason != null) {
             transaction.setException(stoppedException(reason));

@@ -333,7 +333,8 @@ final class Commit {
         if (decision.outcome() == Outcome.DONE) {
             onRegistered(decision);
         } else if (decision.outcome() == Outcome.EXPIRED && !isAbandoned) {
-            node.scheduler().executeSoon(this::beginAttempt); // it may block
+            // On a worker, because it may block. The present round waits for this attempt; see ExpiredChanges.
+            node.scheduler().executeSoon(this::beginAttempt);
         } else if (isAbandoned) {
             become(State.ENDED);
         } else {

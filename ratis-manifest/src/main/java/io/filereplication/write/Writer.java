@@ -65,6 +65,7 @@ public final class Writer implements AutoCloseable {
 
     private static final Duration AFTER_SUCCESS = Duration.ofSeconds(1);
     private static final Duration MAX_PAUSE = Duration.ofSeconds(5);
+    private static final Duration ROUND_POLL = Duration.ofMillis(50);
 
     private final NodeId self;
     private final Manifest manifest;
@@ -215,7 +216,7 @@ public final class Writer implements AutoCloseable {
         return add(new Pending(0, 0), false).response().thenApply(done -> null);
     }
 
-    /** Ends {@code round}, if it is still the current round. */
+    /** Ends {@code round}, if it is still the current round. Waits while {@link Manifest#isRoundAwaited}, and lets later calls pass. */
     public Pending endRound(long round) {
         return add(new Pending(round, 0), false);
     }
@@ -466,6 +467,11 @@ public final class Writer implements AutoCloseable {
                 notifyAll();
                 continue;
             }
+            if (call.endsRound == manifest.round() && manifest.isRoundAwaited()) {
+                nextTurn.cancel();
+                nextTurn = scheduler.schedule(ROUND_POLL, this::sendSoon);
+                continue;
+            }
             entryOperations += call.operations();
             entryBytes += call.bytes();
             boolean isFull = entryOperations > SHARED_OPERATIONS
@@ -669,10 +675,13 @@ public final class Writer implements AutoCloseable {
             unsent.add(waiting.remove());
         }
         release(unsent);
-        ChangeRefusedException why = rejected(
-                Reason.NOT_SENT,
-                "The log accepted no entry of this node within " + time + ". Check that the group has a leader");
-        unsent.forEach(call -> results.add(() -> call.reject(why)));
+        for (Pending call : unsent) {
+            String why = call.endsRound > 0 && manifest.isRoundAwaited()
+                    ? "The round has waited " + time
+                            + " for a change that had expired. Try again when that change has ended"
+                    : "The log accepted no entry of this node within " + time + ". Check that the group has a leader";
+            results.add(() -> call.reject(rejected(Reason.NOT_SENT, why)));
+        }
         long next = Long.MAX_VALUE;
         for (Pending call : inFlight) {
             long left = call.deadline - now;

@@ -111,6 +111,7 @@ public final class OneNodesFiles {
             throws StorageException {
         this.storage = storage;
         this.log = log;
+        log.time = time;
         StoreHost host = new StoreHost(FakeLog.GROUP, SELF, log.manifest, this::wants, this::endRound, time, CLOCK);
         local = Store.open(storage, host, maxPuts);
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));

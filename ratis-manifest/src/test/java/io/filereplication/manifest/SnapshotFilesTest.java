@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FilePath;
 import io.filereplication.GroupId;
+import io.filereplication.NodeId;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -488,6 +489,37 @@ class SnapshotFilesTest {
         assertThat(machine.startTransaction(request(opening)).getException())
                 .isInstanceOf(ManifestStoppedException.class)
                 .hasMessageContaining("an upgrade is needed");
+    }
+
+    /** A member of 0.4.0 proposes the end of a round whenever it needs space. */
+    @Test
+    void theLeaderDropsTheEndOfARoundWhileAnExpiredChangeIsRepeated() throws Exception {
+        ManifestStateMachine machine = start();
+        Manifest manifest = machine.manifest();
+        NodeId node = ManifestFixture.NODE;
+        var unused = manifest.apply(0, LogEntries.open(node, ManifestFixture.PROCESS, Session.NONE));
+        ManifestFixture.Draft slow = ManifestFixture.put("slow", "1");
+        List<LogEntries.Encoded> other =
+                List.of(LogEntries.encode(ManifestFixture.put("other", "2").in(2)));
+        List<ByteString> proposals = List.of(
+                LogEntries.changes(node, 1, 1, List.of(), 1, 0),
+                LogEntries.changes(node, 1, 2, List.of(LogEntries.encode(slow.in(1))), 0, 0),
+                LogEntries.changes(node, 1, 3, other, 2, 0),
+                LogEntries.changes(node, 1, 4, List.of(LogEntries.encode(slow.in(2))), 0, 0),
+                LogEntries.changes(node, 1, 5, List.of(), 2, 0));
+
+        List<Long> rounds = new ArrayList<>();
+        for (ByteString proposal : proposals) {
+            ByteString logged = machine.startTransaction(request(proposal))
+                    .initLogEntry(1, rounds.size() + 1)
+                    .getStateMachineLogEntry()
+                    .getLogData();
+            unused = manifest.apply(rounds.size() + 1, logged);
+            rounds.add(manifest.round());
+        }
+
+        assertThat(rounds).containsExactly(2L, 2L, 2L, 2L, 3L);
+        assertThat(manifest.count()).isEqualTo(2);
     }
 
     private static RaftClientRequest request(ByteString entry) {

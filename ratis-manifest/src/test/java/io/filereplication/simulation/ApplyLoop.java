@@ -31,7 +31,7 @@ final class ApplyLoop {
     private final Kernel kernel;
     private final Faults faults;
     private final ReplicatedLog log;
-    private final Manifest manifest = new Manifest(Life.GROUP);
+    private final Manifest manifest;
 
     private ReplicatedLog.State shown;
     /** The position of the last change that the puller was notified of. */
@@ -53,6 +53,7 @@ final class ApplyLoop {
         this.kernel = world.kernel();
         this.faults = world.faults();
         this.log = world.log();
+        this.manifest = new Manifest(Life.GROUP, kernel::now);
         for (long index = 0; index <= node.snapshotIndex(); index++) {
             log.apply(index, manifest);
         }

@@ -295,13 +295,8 @@ final class Callers {
                 life.process(),
                 "drain",
                 () -> life.calls().make("drain", () -> {
-                    long before = life.manifest().statistics().changesExpired();
                     if (!life.drainAll(TIMEOUT)) {
-                        long expired = life.manifest().statistics().changesExpired() - before;
-                        String why = expired < Promises.MAX_EXPIRIES
-                                ? "although nothing failed"
-                                : "because a change has expired " + expired + " times";
-                        world.checks().violated(life.node(), "drain waited in vain for the puts of its node, " + why);
+                        world.checks().violated(life.node(), "drain waited in vain for the puts of its node");
                     }
                 }));
     }

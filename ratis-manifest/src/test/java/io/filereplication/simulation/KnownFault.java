@@ -20,8 +20,7 @@ enum KnownFault {
             "is in the trash again after it was emptied, because a failed put has brought its bytes", 198),
     INTERRUPT_DELETES_DIGESTS("after an interrupted put of equal bytes", 54),
     DIGESTS_LEAK("the digests of a content stay after its last file is gone", 280),
-    FAILED_RENAME_SHARES_AN_INODE("share an inode after a failed rename", 1),
-    CHANGE_STARVES("a change has expired [0-9]+ times", 170);
+    FAILED_RENAME_SHARES_AN_INODE("share an inode after a failed rename", 1);
 
     /** The seed with which {@link KnownFaultsTest} found the fault last time. Its search begins there. */
     final long seed;

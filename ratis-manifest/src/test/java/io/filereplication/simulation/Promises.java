@@ -32,8 +32,8 @@ import org.jspecify.annotations.Nullable;
 
 /** Checks the promises of the API to its callers: acknowledgements, rejections, the trash, and that nothing leaks. */
 final class Promises {
-    /** A change that loses so many rounds in a row may never win one. */
-    static final int MAX_EXPIRIES = 5;
+    /** A change expires at most four times if each attempt takes up to 20 s. */
+    private static final int MAX_EXPIRIES = 5;
 
     private final World world;
     private final Kernel kernel;

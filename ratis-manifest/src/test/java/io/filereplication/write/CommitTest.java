@@ -33,8 +33,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
-/** A caller gives up in each state of its change, and gets the entry that its own change has made. */
+/** A caller gives up in each state of its change, and gets the entry that its own change has made. No change expires for ever. */
 final class CommitTest {
     private static final NodeId OTHER = NodeId.of("n2");
     private static final FilePath A = FilePath.of("a");
@@ -166,6 +168,49 @@ final class CommitTest {
         node.log.endRound(OTHER);
 
         assertNoEffect();
+    }
+
+    // Rounds.
+
+    /** The collector of this node ends a round each second. */
+    @ParameterizedTest
+    @CsvSource({"3, 1", "9, 2", "19, 3", "35, 4"})
+    void aSlowChangeExpiresABoundedNumberOfTimes(int attemptSeconds, int expiries) throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.BUSY);
+        CompletableFuture<?> call = run(change("1", MINE).commitAsync());
+
+        for (int attempt = 0; attempt <= expiries; attempt++) {
+            for (int second = 1; second < attemptSeconds; second++) {
+                var unused = node.writer.endRound(node.log.manifest.round());
+                node.time.advance(Duration.ofSeconds(1));
+            }
+            node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 1));
+            node.log.meanwhile = () -> node.others.put(OTHER, HoldAnswer.BUSY);
+            node.time.advance(Duration.ofSeconds(1));
+        }
+
+        assertThat(call).isCompleted();
+        assertThat(node.log.manifest.statistics().changesExpired()).isEqualTo(expiries);
+        long round = node.log.manifest.round();
+        assertThat(run(node.writer.endRound(round).response()))
+                .as("no longer waits")
+                .isCompleted();
+    }
+
+    @Test
+    void theRoundWaitsOnlyBrieflyForAChangeThatIsNotRepeatedAndDelaysNoOtherChange() throws Exception {
+        node.log.endRound(OTHER);
+        Change.Put put = new Change.Put(FilePath.of("b"), Sha256.OF_EMPTY, 0, Instant.EPOCH, THEIRS, null);
+        node.log.write(OTHER, new Change(1, List.of(), List.of(put), ByteString.EMPTY));
+
+        CompletableFuture<?> end = run(node.writer.endRound(2).response());
+
+        assertThat(run(change("1", MINE).commitAsync())).isCompleted();
+        node.time.advance(Duration.ofMillis(4_900));
+        assertThat(end).isNotDone();
+        node.time.advance(Duration.ofMillis(200));
+        assertThat(end).isCompleted();
     }
 
     // The caller's entry.

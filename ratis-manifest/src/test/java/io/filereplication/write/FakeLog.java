@@ -9,6 +9,7 @@ import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStoppedException;
 import io.filereplication.manifest.Session;
+import io.filereplication.time.Ticker;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -43,7 +44,10 @@ public final class FakeLog implements Writer.Log {
     public static final GroupId GROUP = GroupId.of("02511d47-d67c-49a3-9011-abb3109a44c1");
 
     /** This node's manifest. */
-    public final Manifest manifest = new Manifest(GROUP);
+    public final Manifest manifest = new Manifest(GROUP, () -> this.time.nanoTime());
+
+    /** The clock of that manifest. */
+    public Ticker time = () -> 0;
 
     public final Manifest leader = new Manifest(GROUP);
     public final Deque<Fate> fates = new ArrayDeque<>();
