@@ -22,7 +22,7 @@ class PublishedJarsIT {
     @ParameterizedTest
     @CsvSource({
         "replication-core, io.filereplication.core, io/filereplication/pull/Puller.class",
-        "ratis-manifest, io.filereplication.ratis, io/filereplication/plugin/FileReplicationPlugin.class"
+        "ratis-manifest, io.filereplication.ratis, io/filereplication/node/command/ControlServer.class"
     })
     void aJarHasAModuleNameItsLicenceAndItsClasses(String module, String name, String publicClass) throws Exception {
         try (JarFile jar = jar(module, ".jar")) {
@@ -30,7 +30,7 @@ class PublishedJarsIT {
                     .isEqualTo(name);
             assertThat(names(jar))
                     .contains("META-INF/LICENSE", publicClass)
-                    .noneMatch(each -> each.contains("/cli/") || each.contains("/node/"));
+                    .noneMatch(each -> each.matches(".*/(cli/.*|node/(config|http)/.*|node/\\w+\\.class)"));
         }
     }
 

@@ -2,6 +2,7 @@ package io.filereplication.documents;
 
 import io.filereplication.cluster.FreePorts;
 import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -37,7 +38,7 @@ import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
-/** A member of a Ratis program with one group and a counter. It runs without the plugin, or with the first snippet of embedding.md. */
+/** A member of a Ratis program with one group and a counter. It runs without the plugin, or with a snippet of embedding.md. */
 final class ExistingProgram implements AutoCloseable {
     /** This member, with its data stream address. */
     final RaftPeer peer;
@@ -47,6 +48,7 @@ final class ExistingProgram implements AutoCloseable {
     private Counter counter;
     private RaftServer server;
     private FileReplicationPlugin plugin;
+    private FileReplicationServer owner;
 
     ExistingProgram(String id, Path parent) throws IOException {
         peer = RaftPeer.newBuilder()
@@ -59,9 +61,39 @@ final class ExistingProgram implements AutoCloseable {
         Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
     }
 
-    static Documents.Block snippet(int number) throws IOException {
-        return Documents.blocks(Documents.root().resolve("docs/embedding.md"), "java")
-                .get(number);
+    /** The first snippet of embedding.md that contains {@code words}. */
+    static Documents.Block snippet(String words) throws IOException {
+        return Documents.blocks(Documents.root().resolve("docs/embedding.md"), "java").stream()
+                .filter(block -> block.text().contains(words))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    /** Starts the program with the README's snippet. */
+    void startWithBuilder(RaftGroup members) throws Exception {
+        group = members.getGroupId();
+        counter = new Counter();
+        Documents.Block documented = snippet("FileReplicationServer.newBuilder()");
+        String text = documented
+                .text()
+                .replace("6002", Integer.toString(port(peer.getDataStreamAddress())))
+                .replace("\"data\"", "\"" + directory + "\"");
+        owner = (FileReplicationServer) Snippets.run(
+                        new Documents.Block(documented.document(), "", documented.line(), text),
+                        Map.of(
+                                "id",
+                                peer.getId(),
+                                "group",
+                                members,
+                                "properties",
+                                properties(),
+                                "stateMachine",
+                                counter),
+                        List.of("server"),
+                        directory.resolve("classes"))
+                .get(0);
+        plugin = owner.plugin();
+        server = owner.server();
     }
 
     /** Starts the program as it was before the plugin, so its peers have no data stream addresses. */
@@ -88,11 +120,11 @@ final class ExistingProgram implements AutoCloseable {
         start(members, text -> text);
     }
 
-    /** Starts the program with the snippet, in which its author has made {@code change}. */
+    /** Starts the program with the plugin's snippet, in which its author has made {@code change}. */
     void start(RaftGroup members, UnaryOperator<String> change) throws Exception {
         group = members.getGroupId();
         counter = new Counter();
-        Documents.Block documented = snippet(0);
+        Documents.Block documented = snippet("FileReplicationPlugin.newBuilder()");
         String text = change.apply(documented.text())
                 .replace("6002", Integer.toString(port(peer.getDataStreamAddress())))
                 .replace("\"data/", "\"" + directory + "/");
@@ -176,6 +208,9 @@ final class ExistingProgram implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
+        if (owner != null) {
+            owner.close();
+        }
         if (plugin != null) {
             plugin.close();
         }

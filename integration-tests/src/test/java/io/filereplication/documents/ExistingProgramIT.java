@@ -37,7 +37,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A Ratis program that has a log and snapshots gets the first snippet of embedding.md, correctly and with its likely mistakes. */
+/** A Ratis program that has a log and snapshots gets a snippet of embedding.md, correctly and with its likely mistakes. */
 @Timeout(300)
 class ExistingProgramIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
@@ -153,7 +153,7 @@ class ExistingProgramIT {
         n4.close();
         n4.start(group());
         Snippets.run(
-                ExistingProgram.snippet(1),
+                ExistingProgram.snippet("changeMembers().add"),
                 Map.of("plugin", n1.plugin(), "group", group, "peer3", n4.peer, "peer2", n2.peer),
                 List.of(),
                 directory.resolve("classes"));

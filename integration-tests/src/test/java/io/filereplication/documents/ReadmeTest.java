@@ -64,7 +64,8 @@ class ReadmeTest {
         assertThat(Documents.blocks(Documents.root().resolve("README.md"), "java")
                         .get(0)
                         .text())
-                .isEqualTo(ExistingProgram.snippet(0).text());
+                .isEqualTo(ExistingProgram.snippet("FileReplicationServer.newBuilder()")
+                        .text());
     }
 
     @Test

@@ -55,12 +55,13 @@ public final class GroupMetrics implements AutoCloseable {
     private final RaftGroupMemberId member;
     private final Scheduler scheduler;
     private final Supplier<Reading> source;
-    /** Earlier readings, oldest first. Never empty. */
+    /** Earlier readings, oldest first. */
     private final Deque<Taken> earlier = new ArrayDeque<>();
 
     private final Map<List<String>, Long> s3Requests = new ConcurrentHashMap<>();
 
-    private volatile Taken newest;
+    /** The constructor takes no reading, because it may run in the registry, for which Ratis's {@code getDivision} waits. */
+    private volatile @Nullable Taken newest;
 
     /** Names of the gauges for label values. Guarded by this object. */
     private final Set<String> labelled = new HashSet<>();
@@ -74,8 +75,6 @@ public final class GroupMetrics implements AutoCloseable {
         this.member = member;
         this.scheduler = scheduler;
         this.source = source;
-        newest = new Taken(scheduler.nanoTime(), source.get());
-        earlier.add(newest);
     }
 
     /** The group member that these metrics belong to. */
@@ -86,11 +85,14 @@ public final class GroupMetrics implements AutoCloseable {
     /** Returns the current reading, together with an earlier one for comparison. */
     public Observation observe() {
         Taken now = newest;
-        if (scheduler.nanoTime() - now.atNanos >= FRESH.toNanos()) {
+        if (now == null || scheduler.nanoTime() - now.atNanos >= FRESH.toNanos()) {
             now = take();
         }
         Taken before;
         synchronized (earlier) {
+            if (earlier.isEmpty()) {
+                earlier.add(now);
+            }
             before = earlier.element();
         }
         double seconds = Math.max(0, (now.atNanos - before.atNanos) / NANOS_PER_SECOND);

@@ -9,6 +9,7 @@ import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.ExitUtils;
@@ -48,7 +49,13 @@ final class OwnedServer {
     /** Returns a copy of the properties, with the defaults that the plugin needs. */
     static RaftProperties ownProperties(RaftProperties given) {
         RaftProperties own = new RaftProperties(given);
-        own.setIfUnset(RaftConfigKeys.DataStream.TYPE_KEY, SupportedDataStreamType.NETTY.name());
+        if (own.get(RaftConfigKeys.DataStream.TYPE_KEY) == null) {
+            RaftConfigKeys.DataStream.setType(own, SupportedDataStreamType.NETTY);
+            // For each closed connection, a global timer keeps the server in the heap for this period, by default for
+            // 10 min.
+            // Only an application that writes to the data stream needs the period.
+            own.setIfUnset(NettyConfigKeys.DataStream.Server.CHANNEL_INACTIVE_GRACE_PERIOD_KEY, "1s");
+        }
         own.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
         return own;
     }

@@ -21,12 +21,16 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.segmented.LogSegment;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.SizeInBytes;
 
 /**
@@ -223,6 +227,19 @@ final class StoredLog {
                 .distinct()
                 .sorted()
                 .toList();
+    }
+
+    /** The member with this id in the last configuration, with its role there. */
+    Optional<RaftPeer> member(RaftPeerId id) {
+        RaftConfigurationProto last = configuration.getConfigurationEntry();
+        return Stream.of(last.getPeersList(), last.getOldPeersList(), last.getListenersList())
+                .flatMap(List::stream)
+                .filter(peer -> peer.getId().equals(id.toByteString()))
+                .findFirst()
+                .map(peer -> RaftPeer.newBuilder(ProtoUtils.toRaftPeer(peer))
+                        .setStartupRole(
+                                last.getListenersList().contains(peer) ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER)
+                        .build());
     }
 
     /** A sentence for each damaged part. */

@@ -77,7 +77,7 @@ public final class Survivor implements AutoCloseable {
         this.replacement = new LogReplacement(directory, afterStep);
     }
 
-    /** Touches nothing yet. {@code raft} contains the group's Raft directory. */
+    /** Touches nothing yet. {@code raft} contains the group's Raft directory. If {@code self} has no address, the log has it. */
     public Survivor(RaftPeer self, GroupId group, Path storageRoot, Path raft) {
         this(self, group, storageRoot, raft, () -> {});
     }
@@ -150,6 +150,12 @@ public final class Survivor implements AutoCloseable {
             throw new IOException("There is nothing to recover: " + directory + " has no usable log, and " + storageRoot
                     + " has no published files. Check the group and the directories, or choose another member");
         }
+        RaftPeer peer = self.getAddress() != null
+                ? self
+                : log.member(self.getId())
+                        .orElseThrow(() -> new IOException("The log in " + directory + " has no address of " + id()
+                                + ": name the peer with its addresses, the group " + group.value()
+                                + ", and both directories"));
         RecoveredManifest recovered = new RecoveredManifest(logged, journal, filter);
         Collection<FileEntry> entries = recovered.entries();
         List<String> warnings = new ArrayList<>(log.warnings());
@@ -157,7 +163,7 @@ public final class Survivor implements AutoCloseable {
         if (!log.members().isEmpty() && !log.members().contains(id().value())) {
             warnings.add(id() + " is not among the members in this log: check the node's id");
         }
-        if (RaftIds.isListener(self)) {
+        if (RaftIds.isListener(peer)) {
             warnings.add(id()
                     + " is a listener, so no put has waited for it, and it may lack files that a voter has. The recovery makes it"
                     + " a voter: set node.role = voter before its start");
@@ -179,7 +185,7 @@ public final class Survivor implements AutoCloseable {
             try {
                 save(unclaimed);
                 replacement.commit(
-                        self,
+                        peer,
                         at,
                         recovered.matchesFiles(),
                         out -> FirstSnapshot.write(logged, UUID.randomUUID(), at.getIndex(), entries, out));

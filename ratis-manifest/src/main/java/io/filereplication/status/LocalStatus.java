@@ -191,7 +191,9 @@ public final class LocalStatus {
     private RaftServer.@Nullable Division division() {
         RaftServer running = server.get();
         try {
-            return running == null ? null : running.getDivision(group);
+            RaftServer.Division division = running == null ? null : running.getDivision(group);
+            // Ratis sets the first role when it has opened the log. Until then, other calls throw.
+            return division == null || division.getInfo().getCurrentRole() == null ? null : division;
         } catch (IOException e) {
             // The group is being closed or was removed, so the status contains nothing about Raft.
             return null;

@@ -10,6 +10,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.disk.Trees;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -159,6 +160,23 @@ class FileReplicationServerTest {
         put(next, id, "b");
         awaitEntry(next, id, "a");
         assertThat(requested).containsExactly(id, id, id);
+    }
+
+    /** Ratis's {@code getDivision} waits for the registry, in which the group is opened. */
+    @Test
+    void aGroupThatIsAddedMayHaveItsManifestInside() throws Exception {
+        FileReplicationServer server =
+                start(member.builder().configureGroups(settings -> settings.withManifest(new Manifest(id))));
+
+        assertThat(server.server()
+                        .groupManagementAsync(GroupManagementRequest.newAdd(
+                                ClientId.randomId(), member.peer().getId(), CallId.getAndIncrement(), group, false)))
+                .succeedsWithin(Duration.ofSeconds(20));
+        assertThat(server.group(id).id()).isEqualTo(id);
+
+        removeAndDelete(server, id);
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThatIllegalArgumentException().isThrownBy(() -> server.group(id)));
     }
 
     @Test

@@ -5,6 +5,8 @@ import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.node.config.NodeKeys;
+import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
 import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
@@ -13,11 +15,20 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.RecoveryReport;
+import java.io.File;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -26,12 +37,15 @@ import picocli.CommandLine.Option;
         name = "recover",
         description = {
             "Makes a stopped member a group of one, after the quorum was lost for good. Without --force, only reports what the member has.",
-            "Give it the options that 'fr node' gets."
+            "Give it the options that 'fr node' gets, or the --dir of an embedded server."
         },
         mixinStandardHelpOptions = true)
 public final class RecoverCommand implements Callable<Integer> {
     /** Maximum number of missing files in the output for people. */
     private static final int MAX_LISTED = 20;
+
+    /** An embedded server leaves this file beside its control socket. The plugin's {@code ControlDirectory} writes it. */
+    private static final String DESCRIPTION = "control.properties";
 
     private final Streams streams;
 
@@ -54,25 +68,64 @@ public final class RecoverCommand implements Callable<Integer> {
     @Override
     public Integer call() throws CommandFailure {
         Arguments.requireUtf8Locale();
-        NodeSettings settings = options.settings();
-        String id = settings.self().getId().toString();
-        RecoveryReport report = recover(settings);
+        Map<String, String> values = options.values();
+        Path description = options.directory().resolve(DESCRIPTION);
+        String id;
+        RecoveryReport report;
+        String ofOthers;
+        if (values.containsKey(NodeKeys.PEERS) || !Files.exists(description)) {
+            NodeSettings settings = NodeSettings.of(options.directory(), values);
+            id = settings.self().getId().toString();
+            report = recover(
+                    settings.self(), settings.group(), settings.files(), settings.raft(), settings.properties());
+            ofOthers = "their Raft directories";
+        } else {
+            Map<String, String> embedded = NodeProperties.read(description);
+            embedded.putAll(values);
+            id = NodeKeys.value(embedded, NodeKeys.ID);
+            report = recoverEmbedded(id, embedded);
+            ofOthers = "the directory " + embedded.get(NodeKeys.GROUP)
+                    + " in Ratis's storage. The directories of the application's groups must stay";
+        }
         if (output.json) {
             streams.out().println(json(id, report));
         } else {
-            print(id, report);
+            print(id, report, ofOthers);
         }
         streams.requireWritten();
         return ExitCode.OK.number();
     }
 
-    private RecoveryReport recover(NodeSettings settings) throws CommandFailure {
+    private RecoveryReport recoverEmbedded(String id, Map<String, String> values) throws CommandFailure {
+        if (values.containsKey("obstacle")) {
+            throw new CommandFailure(ExitCode.USAGE, values.get("obstacle"));
+        }
+        RaftProperties properties = new RaftProperties();
+        values.forEach(properties::set);
+        RaftGroupId group = NodeSettings.groupId(NodeKeys.value(values, NodeKeys.GROUP));
+        List<File> storage = values.containsKey(NodeKeys.RAFT)
+                ? List.of(new File(values.get(NodeKeys.RAFT)))
+                : RaftServerConfigKeys.storageDir(properties);
+        File raft = storage.stream()
+                .filter(each -> new File(each, group.getUuid().toString()).exists())
+                .findFirst()
+                .orElse(storage.get(0));
+        return recover(
+                RaftPeer.newBuilder().setId(id).build(),
+                RaftGroup.valueOf(group),
+                Path.of(NodeKeys.value(values, NodeKeys.FILES)),
+                raft.toPath(),
+                properties);
+    }
+
+    private RecoveryReport recover(RaftPeer self, RaftGroup group, Path files, Path raft, RaftProperties properties)
+            throws CommandFailure {
         FileReplicationNode.Builder node = FileReplicationNode.newBuilder()
-                .setPeer(settings.self())
-                .setGroup(settings.group())
-                .setStorageRoot(settings.files())
-                .setRaftDirectory(settings.raft())
-                .setProperties(settings.properties());
+                .setPeer(self)
+                .setGroup(group)
+                .setStorageRoot(files)
+                .setRaftDirectory(raft)
+                .setProperties(properties);
         try {
             return force ? node.recover() : node.previewRecovery();
         } catch (AccessDeniedException e) {
@@ -99,7 +152,7 @@ public final class RecoverCommand implements Callable<Integer> {
                 .put("old_log", report.oldLog().map(Path::toString).orElse(null));
     }
 
-    private void print(String id, RecoveryReport report) {
+    private void print(String id, RecoveryReport report, String ofOthers) {
         PrintStream out = streams.out();
         out.println("node        " + id);
         out.println("history     " + report.history());
@@ -116,7 +169,7 @@ public final class RecoverCommand implements Callable<Integer> {
         report.warnings().forEach(warning -> out.println("Warning: " + Paths.printable(warning)));
         out.println(report.oldLog()
                 .map(old -> id + " is the only member now, under a new history. Start it, and let the others join"
-                        + " without their Raft directories. The old log is in " + old)
+                        + " without " + ofOthers + ". The old log is in " + old)
                 .orElse("Nothing was changed. Choose the survivor with the highest term, then the highest index,"
                         + " and repeat this command with --force on that node only"));
     }

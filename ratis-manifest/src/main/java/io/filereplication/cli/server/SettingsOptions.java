@@ -73,7 +73,7 @@ final class SettingsOptions {
     }
 
     /** Returns the settings of the file, overridden by the options. */
-    private Map<String, String> values() throws CommandFailure {
+    Map<String, String> values() throws CommandFailure {
         Map<String, String> values = config != null
                 ? NodeProperties.read(config)
                 : NodeProperties.readIfThere(directory.path.resolve(NodeProperties.FILE_NAME));

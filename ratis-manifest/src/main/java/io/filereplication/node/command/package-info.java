@@ -1,5 +1,5 @@
 /**
- * Executes the commands that reach a stand-alone node through its control socket.
+ * Executes the commands that reach a stand-alone node or an embedded server through its control socket. Not for programs.
  *
  * <p>{@code ControlServer} accepts a connection, a {@code Conversation} reads its requests and sends the replies, and {@code Requests} passes
  * each request to the class that executes it, such as {@code ChangeRequest} for {@code fr put}.

@@ -399,7 +399,7 @@ public record NodeSettings(
     }
 
     /** Converts a group's name to Ratis's UUID. A name that is not a UUID gives the same UUID on every node. */
-    static RaftGroupId groupId(String name) {
+    public static RaftGroupId groupId(String name) {
         try {
             return RaftGroupId.valueOf(UUID.fromString(name));
         } catch (IllegalArgumentException notAnUuid) {

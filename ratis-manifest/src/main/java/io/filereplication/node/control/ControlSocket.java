@@ -1,13 +1,13 @@
 package io.filereplication.node.control;
 
 import static java.nio.file.attribute.PosixFilePermission.GROUP_WRITE;
-import static jdk.net.ExtendedSocketOptions.SO_PEERCRED;
 
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import java.io.IOException;
+import java.net.SocketOption;
 import java.net.StandardProtocolFamily;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
@@ -20,15 +20,19 @@ import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.Set;
+import jdk.net.ExtendedSocketOptions;
+import jdk.net.UnixDomainPrincipal;
 import org.slf4j.LoggerFactory;
 
-/** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. */
+/** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. Not for programs. */
 public final class ControlSocket {
     /** The default name of the socket in a node's directory. */
     public static final String DEFAULT_NAME = "control.socket";
 
     private static final Set<PosixFilePermission> OWNER_ONLY = PosixFilePermissions.fromString("rw-------");
     private static final String ROOT = "root";
+    /** A runtime without the module {@code jdk.net} fails here, and not in the thread that accepts a connection. */
+    private static final SocketOption<UnixDomainPrincipal> PEER = ExtendedSocketOptions.SO_PEERCRED;
 
     /** Java's name for a user without a name. */
     private static final String UNKNOWN_USER = "?";
@@ -150,7 +154,7 @@ public final class ControlSocket {
      * mode, and has no race, because the kernel provides the credentials.
      */
     public static boolean isOwn(SocketChannel connection, UserPrincipal owner) throws IOException {
-        return isSelfOrRoot(connection.getOption(SO_PEERCRED).user(), owner.getName());
+        return isSelfOrRoot(connection.getOption(PEER).user(), owner.getName());
     }
 
     private static boolean isSelfOrRoot(UserPrincipal user, String self) {
@@ -167,7 +171,7 @@ public final class ControlSocket {
                 channel.connect(shortPath.address());
             }
             String self = System.getProperty("user.name", UNKNOWN_USER);
-            requireKnown(absolute, settings, channel.getOption(SO_PEERCRED).user(), self);
+            requireKnown(absolute, settings, channel.getOption(PEER).user(), self);
             MessageChannel messages = new MessageChannel(channel);
             messages.greet();
             channel = null; // the caller closes it
