@@ -56,8 +56,6 @@ final class Callers {
     private static final boolean SOME_LACK_LINKS = false;
     /** If true, the seeds that lack inodes check that the trash gives way to a put. */
     private static final boolean TRASH_FREES_INODES = false;
-    /** If true, a put that is cancelled before a quorum has its bytes must have no effect. */
-    private static final boolean EARLY_CANCEL_HAS_NO_EFFECT = false;
 
     /** A put needs fewer inodes, also with a new directory and its digests. */
     private static final int INODES_OF_A_PUT = 4;
@@ -164,7 +162,11 @@ final class Callers {
                     ? new Following(running(any(world.nodes())), any(Reads.PREFIXES))
                     : null;
             burst();
-            isAtRest = ending.settle();
+            boolean isCalling;
+            do {
+                isCalling = isCalling(); // a busy writer pauses between its calls
+                isAtRest = ending.settle();
+            } while (isAtRest && isCalling);
             if (isAtRest) {
                 if (following != null) {
                     following.end();
@@ -236,11 +238,14 @@ final class Callers {
             disturbance.harmBriefly(any(world.nodes()));
         }
         long until = kernel.now() + (conditions == Conditions.LOADED ? 40 : 10) * SECOND;
-        while (disturbance.isActive()
-                || (kernel.now() < until && callers.stream().anyMatch(task -> task.state != Task.State.ENDED))) {
+        while (disturbance.isActive() || (kernel.now() < until && isCalling())) {
             kernel.pause(SECOND / 2);
             world.checks().everyNode();
         }
+    }
+
+    private boolean isCalling() {
+        return callers.stream().anyMatch(task -> task.state != Task.State.ENDED);
     }
 
     /** Damages an earlier version, or the bytes of a failed put. A later put of that content must not count on them. */
@@ -365,7 +370,7 @@ final class Callers {
             ReadableByteChannel source = request.put(path, content, attributes);
             long round = calls.life().manifest().round();
             Runnable onCancel = () -> {
-                if (EARLY_CANCEL_HAS_NO_EFFECT && isUnproposed(path, content, attributes, round)) {
+                if (isUnproposed(path, content, attributes, round)) {
                     world.promises().rejected(request);
                 }
             };
@@ -389,7 +394,7 @@ final class Callers {
     private boolean isUnproposed(FilePath path, byte[] content, Attributes attributes, long round) {
         Sha256 sha256 = world.book().digestOfKnown(content);
         List<NodeId> holders = world.nodes().stream()
-                .filter(node -> node.hasIntact(path, sha256) || node.wasDamaged(path))
+                .filter(node -> node.hasIntact(path, sha256) || node.damagedAt() >= 0)
                 .map(SimulatedNode::id)
                 .toList();
         return world.log().leader().round() == round

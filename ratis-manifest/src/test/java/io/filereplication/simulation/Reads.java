@@ -135,6 +135,7 @@ final class Reads {
                 && wanted.stream().allMatch(entry -> {
                     byte[] bytes = shown.get(entry.path().value());
                     return Arrays.equals(bytes, node.world().book().contentOf(entry.sha256()))
+                            || node.hasRotted(bytes)
                             || (bytes != null && node.wasDamaged(entry.path()));
                 });
     }
@@ -256,7 +257,7 @@ final class Reads {
             while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
                 world.kernel().note("read", bytes.position());
             }
-            if (!Arrays.equals(bytes.array(), content) && !node.wasDamaged(path)) {
+            if (!Arrays.equals(bytes.array(), content) && !node.wasDamaged(path) && !node.hasRotted(bytes.array())) {
                 world.checks().violated(node, "a reader of " + path + " got other bytes");
             }
         }
@@ -273,7 +274,7 @@ final class Reads {
     }
 
     private static boolean holds(SimulatedNode holder, FileEntry entry) {
-        return holder.hasIntact(entry.path(), entry.sha256()) || holder.wasDamaged(entry.path());
+        return holder.hasIntact(entry.path(), entry.sha256()) || holder.damagedAt() >= 0;
     }
 
     private void awaitLocal(FileEntry registered) throws IOException, StorageException, InterruptedException {

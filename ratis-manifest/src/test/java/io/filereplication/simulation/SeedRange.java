@@ -43,7 +43,7 @@ final class SeedRange {
     private long ran;
     private long violating;
     private Wanted wanted = Wanted.EVERYTHING;
-    private Consumer<Simulation.Outcome> onViolation = outcome -> {};
+    private Consumer<Simulation.Outcome> observer = outcome -> {};
 
     SeedRange(long first, long count, Supplier<Variant> variants) {
         this.first = first;
@@ -52,9 +52,9 @@ final class SeedRange {
         this.next = new AtomicLong(first);
     }
 
-    /** {@code observer} gets each seed with a violation as soon as it has ended. */
-    SeedRange onViolation(Consumer<Simulation.Outcome> observer) {
-        onViolation = observer;
+    /** {@code observer} gets each seed as soon as it has ended, one at a time. */
+    SeedRange observe(Consumer<Simulation.Outcome> observer) {
+        this.observer = observer;
         return this;
     }
 
@@ -110,12 +110,12 @@ final class SeedRange {
 
     private synchronized void add(Simulation.Outcome outcome) {
         ran++;
+        observer.accept(outcome);
         table.add(outcome.faults());
         outcome.knownFaults().forEach(fault -> knownFaults.merge(fault, 1, Integer::sum));
         boolean counts = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
         if (counts) {
             violating++;
-            onViolation.accept(outcome);
             if (reports.size() < MAX_REPORTED) {
                 reports.add(report(outcome));
             }

@@ -488,10 +488,15 @@ final class SimulatedNode {
 
     /** Whether the path shows bytes that have rotted, or were placed there and not registered. */
     boolean isInjured(FilePath path, byte[] bytes) {
-        if (rotten.stream().anyMatch(bad -> Arrays.equals(bad, bytes))) {
+        if (hasRotted(bytes)) {
             injured.add(path);
         }
         return injured.contains(path);
+    }
+
+    /** A move can take such bytes to a path that was never damaged. */
+    boolean hasRotted(byte @Nullable [] bytes) {
+        return rotten.stream().anyMatch(bad -> Arrays.equals(bad, bytes));
     }
 
     /** Somebody deletes a published file behind the replication's back. */
@@ -699,9 +704,7 @@ final class SimulatedNode {
     /** True if this content of the path is on the disk, or was until the disturbance changed it. */
     boolean hasBytes(FilePath path, Sha256 sha256) {
         byte[] kept = disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256));
-        return hasIntact(path, sha256)
-                || injured.contains(path)
-                || rotten.stream().anyMatch(bad -> Arrays.equals(bad, kept));
+        return hasIntact(path, sha256) || injured.contains(path) || hasRotted(kept);
     }
 
     // The network.

@@ -1,6 +1,8 @@
 package io.filereplication.simulation;
 
+import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * A range of seeds from the command line (the Maven profile {@code simulation}): {@code simulation.first},
@@ -11,6 +13,8 @@ import java.util.List;
 final class SimulationMain {
     /** So many seeds meet every kind of fault in every state of a pull. */
     private static final long ENOUGH_FOR_ALL_FAULTS = 500;
+
+    private static final long PROGRESS_SEEDS = 100;
 
     private static final Variant VARIANT = Boolean.getBoolean("simulation.moves")
             ? Variant.MOVES
@@ -27,8 +31,9 @@ final class SimulationMain {
         if (Boolean.getBoolean("simulation.told") || Boolean.getBoolean("simulation.hashes")) {
             oneByOne(first, seeds);
         }
+        AtomicLong ended = new AtomicLong();
         SeedRange.Result result = new SeedRange(first, seeds, () -> VARIANT)
-                .onViolation(SimulationMain::printFailure)
+                .observe(outcome -> printProgress(outcome, ended.incrementAndGet()))
                 .run(kernels);
         System.out.println(result.table());
         result.reports().forEach(System.out::println);
@@ -42,9 +47,15 @@ final class SimulationMain {
         System.exit(result.violatingSeeds() == 0 && unseen.isEmpty() ? 0 : 1);
     }
 
-    private static void printFailure(Simulation.Outcome outcome) {
-        String first = outcome.violations().get(0).lines().findFirst().orElse("");
-        System.out.println("FAILED seed " + outcome.seed() + ": " + first);
+    private static void printProgress(Simulation.Outcome outcome, long ended) {
+        if (!outcome.violations().isEmpty()) {
+            String first = outcome.violations().get(0).lines().findFirst().orElse("");
+            System.out.println("FAILED seed " + outcome.seed() + ": " + first);
+        }
+        if (ended % PROGRESS_SEEDS == 0) {
+            Duration used = ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO);
+            System.out.println(ended + " seeds, " + used.toSeconds() + " s of processor time");
+        }
     }
 
     private static void oneByOne(long first, long seeds) {
