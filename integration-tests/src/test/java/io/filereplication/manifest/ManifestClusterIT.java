@@ -224,7 +224,11 @@ class ManifestClusterIT extends ManifestClusterFixture {
     void registrationsSurviveChangesOfTheLeader() throws Exception {
         Member own = cluster.followers().get(0);
         Writer writer = ((ManifestMember) own)
-                .writer(cluster.group(), scheduler, WriterSettings.defaults().withTimeout(TIMEOUT.multipliedBy(3)));
+                .writer(
+                        cluster.group(),
+                        scheduler,
+                        new WriterSettings(
+                                100_000, 64L << 20, WriterSettings.MAX_ENTRY_BYTES, TIMEOUT.multipliedBy(3)));
         List<CompletableFuture<ChangeResult>> answers = new ArrayList<>();
         List<FilePath> paths = new ArrayList<>();
         for (int round = 0; round < 3; round++) {

@@ -1,9 +1,7 @@
 package io.filereplication.client;
 
-import io.filereplication.Attributes;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
-import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
@@ -27,11 +25,9 @@ import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewFollowers;
-import io.filereplication.view.ViewLoop.Made;
 import io.filereplication.write.LocalNode;
 import io.filereplication.write.Writes;
 import java.io.IOException;
-import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -48,19 +44,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The {@link FileReplication} implementation of a real node: the files of one group as seen from this node.
+ * The {@link FileReplication} implementation of a real node: the files of one group as seen from this node. {@link Writes} has the calls
+ * that change files.
  *
  * <p>Thread-safe. {@link #close} also closes the node's writer and scheduler.
  */
-public final class LocalFileReplication implements FileReplication, AutoCloseable {
+public final class LocalFileReplication extends Writes {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileReplication.class);
     private static final Duration VIEW_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration VIEW_POLL = Duration.ofMillis(50);
     private static final Duration DRAIN_POLL = Duration.ofMillis(20);
 
-    private final LocalNode node;
-    private final Supplier<CompletableFuture<Void>> barrier;
-    private final Writes writes;
     private final TrashRequests trash;
     private final NodeLog log;
     private final ViewFollowers followers;
@@ -70,63 +64,13 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that small changes share; the caller closes it. */
     public LocalFileReplication(
             LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash, Scheduler batches) {
-        this.writes = new Writes(node, barrier, batches);
+        super(node, barrier, batches);
         this.trash = trash;
-        this.node = node;
-        this.barrier = barrier;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
                 node.application(), node.scheduler(), directory -> node.files().link(List.of(), directory), log);
         node.manifest().addListener(followers);
         node.files().watchSwitches(effect -> followers.changed(effect.published()));
-    }
-
-    @Override
-    public FileChange change() {
-        return writes.change();
-    }
-
-    @Override
-    public CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
-        CompletableFuture<List<FileEntry>> done = writes.commitIf(change, condition);
-        return done != null ? done : FileReplication.super.commitIf(change, condition);
-    }
-
-    @Override
-    public FileEntry put(FilePath path, Path source, Attributes attributes)
-            throws IOException, StorageException, InterruptedException {
-        return writes.put(change -> change.put(path, source, attributes));
-    }
-
-    @Override
-    public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
-            throws IOException, StorageException, InterruptedException {
-        return writes.put(change -> change.put(path, source, attributes));
-    }
-
-    @Override
-    public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
-        return writes.putAsync(path, change -> change.put(path, source, attributes));
-    }
-
-    @Override
-    public CompletableFuture<FileEntry> registerAsync(FilePath path, Attributes attributes) {
-        return writes.putAsync(path, change -> change.register(path, attributes));
-    }
-
-    @Override
-    public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
-        return writes.registerTreeAsync(prefix, attributes);
-    }
-
-    @Override
-    public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
-        return writes.delete(path);
-    }
-
-    @Override
-    public CompletableFuture<Boolean> deleteAsync(FilePath path) {
-        return writes.deleteAsync(path);
     }
 
     @Override
@@ -304,37 +248,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
     @Override
     public FollowedViews follow(String prefix, Path directory) throws StorageException {
         node.checkMayBlock();
-        return followers.follow(prefix, directory, new FollowedPrefix(beginView(prefix)));
-    }
-
-    /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
-    private static final class FollowedPrefix implements ViewFollowers.Source {
-        private final PendingView view;
-
-        FollowedPrefix(PendingView view) {
-            this.view = view;
-        }
-
-        @Override
-        public @Nullable Made<View> make(Path directory, long unless) throws StorageException {
-            Made<View> made;
-            try {
-                made = view.poll(directory, unless);
-            } catch (StorageException e) {
-                release();
-                throw e;
-            }
-            if (made == null) {
-                throw new StorageException(StorageException.Kind.BUSY, view.obstacle());
-            }
-            release();
-            return made.fingerprint() == unless ? null : made;
-        }
-
-        @Override
-        public void release() {
-            view.close();
-        }
+        return followers.follow(prefix, directory, beginView(prefix));
     }
 
     @Override
@@ -395,7 +309,7 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
-        writes.track("the acceptance of the manifest", done);
+        track("the acceptance of the manifest", done);
         var unused = node.writer()
                 .awaitCurrent()
                 .whenCompleteAsync(
@@ -524,11 +438,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         }
     }
 
-    /** The number of unfinished puts and registrations of this node. */
-    public int underWay() {
-        return writes.underWay();
-    }
-
     /** Implements {@code ReplicatedGroup.drain}. {@code server} serves this node's files. */
     public boolean drain(FileServer server, Duration timeout) throws InterruptedException {
         Deadline deadline = new Deadline(node.scheduler(), timeout);
@@ -555,6 +464,6 @@ public final class LocalFileReplication implements FileReplication, AutoCloseabl
         followers.nodeClosed();
         node.writer().close();
         node.scheduler().close();
-        writes.close();
+        super.close();
     }
 }

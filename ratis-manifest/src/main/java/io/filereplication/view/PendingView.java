@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Not for programs. Used by one thread. No method waits for a peer: the caller polls.
  */
-public final class PendingView implements AutoCloseable {
+public final class PendingView implements ViewFollowers.Source, AutoCloseable {
     /** The {@link View#logIndex} of files that are not known to be the manifest at one index. */
     public static final long NO_INDEX = -1;
 
@@ -82,6 +82,23 @@ public final class PendingView implements AutoCloseable {
         // Before the links are made: if a file is repaired in between, the next view has another fingerprint.
         long fingerprint = fingerprint(view.files(), files.inodes(view.files())) + 2 * view.excluded(); // stays odd
         return fingerprint == unless || poll(directory) != null ? new Made<>(directory, view, fingerprint) : null;
+    }
+
+    /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
+    @Override
+    public @Nullable Made<View> make(Path directory, long unless) throws StorageException {
+        Made<View> made;
+        try {
+            made = poll(directory, unless);
+        } catch (StorageException e) {
+            close();
+            throw e;
+        }
+        if (made == null) {
+            throw new StorageException(StorageException.Kind.BUSY, obstacle);
+        }
+        close();
+        return made.fingerprint() == unless ? null : made;
     }
 
     /**

@@ -59,7 +59,7 @@ public final class ViewFollowers implements ManifestListener {
     /** Makes the views of one prefix. Throws {@link StorageException.Kind#BUSY} instead of waiting for a file or a leader. */
     public interface Source extends ViewLoop.Source<View, StorageException> {
         /** Releases the files of an unfinished view. */
-        default void release() {}
+        default void close() {}
     }
 
     /**
@@ -239,7 +239,7 @@ public final class ViewFollowers implements ManifestListener {
             } catch (StorageException e) {
                 failed(e);
             } catch (IOException | RuntimeException e) {
-                source.release();
+                source.close();
                 failed(new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
             }
             return false;
@@ -265,7 +265,7 @@ public final class ViewFollowers implements ManifestListener {
             if (isDeleted) {
                 return;
             }
-            source.release();
+            source.close();
             if (isClosed && loop.retire()) {
                 isDeleted = true;
                 views.delete(ViewFollowers.this::warn);

@@ -36,9 +36,4 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
     public WriterSettings withEntryBytes(int bytes) {
         return new WriterSettings(maxPendingOperations, maxPendingBytes, bytes, timeout);
     }
-
-    /** Returns a copy with another timeout. */
-    public WriterSettings withTimeout(Duration time) {
-        return new WriterSettings(maxPendingOperations, maxPendingBytes, maxEntryBytes, time);
-    }
 }

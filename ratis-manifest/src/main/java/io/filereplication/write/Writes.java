@@ -6,33 +6,34 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.nio.channels.ReadableByteChannel;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 
-/** The calls of {@link FileReplication} that change files, on a real node. Not for programs. Thread-safe. */
-public final class Writes implements AutoCloseable {
-    private final LocalNode node;
-    private final Supplier<CompletableFuture<Void>> barrier;
+/** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Not for programs. Thread-safe. */
+public abstract class Writes implements FileReplication, AutoCloseable {
+    protected final LocalNode node;
+    protected final Supplier<CompletableFuture<Void>> barrier;
     private final Combiner combiner;
     private final PendingCalls pending = new PendingCalls();
 
     /** {@code barrier} implements {@link FileReplication#awaitCurrent}. {@code batches} runs the {@link Combiner}; the caller closes it. */
-    public Writes(LocalNode node, Supplier<CompletableFuture<Void>> barrier, Scheduler batches) {
+    protected Writes(LocalNode node, Supplier<CompletableFuture<Void>> barrier, Scheduler batches) {
         this.node = node;
         this.barrier = barrier;
         this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
     }
 
+    @Override
     public FileChange change() {
         return begin();
     }
@@ -41,10 +42,10 @@ public final class Writes implements AutoCloseable {
         return new LocalFileChange(pending, node, combiner);
     }
 
-    /** Returns null if {@code change} is not the change of a real node. */
-    public @Nullable CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
+    @Override
+    public CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
         if (!(change instanceof LocalFileChange local)) {
-            return null;
+            return FileReplication.super.commitIf(change, condition);
         }
         try (local) {
             return node.handOver(local.submit(Objects.requireNonNull(condition, "condition")));
@@ -60,17 +61,36 @@ public final class Writes implements AutoCloseable {
         return ((LocalFileChange) change).putFrom(source, target, attributes);
     }
 
-    /** Commits a change of one file. Blocks. */
-    public FileEntry put(Filling filling) throws IOException, StorageException, InterruptedException {
+    @Override
+    public FileEntry put(FilePath path, Path source, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        try (LocalFileChange change = begin()) {
-            filling.fill(change);
-            return change.commit().get(0);
+        try (FileChange change = begin()) {
+            return change.put(path, source, attributes).commit().get(0);
         }
     }
 
-    /** Like {@link #put}, but fills the change on a worker. */
-    public CompletableFuture<FileEntry> putAsync(FilePath path, Filling filling) {
+    @Override
+    public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        node.checkMayBlock();
+        try (FileChange change = begin()) {
+            return change.put(path, source, attributes).commit().get(0);
+        }
+    }
+
+    @Override
+    public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
+        return commitAsync(path, change -> change.put(path, source, attributes));
+    }
+
+    @Override
+    public CompletableFuture<FileEntry> registerAsync(FilePath path, Attributes attributes) {
+        return commitAsync(path, change -> change.register(path, attributes));
+    }
+
+    /** Fills a change of one file on a worker, and commits it. */
+    private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
         LocalFileChange change = begin();
         CompletableFuture<List<FileEntry>> result = change.result();
         pending.track(path.toString(), result);
@@ -90,6 +110,7 @@ public final class Writes implements AutoCloseable {
         return node.handOver(result, entries -> entries.get(0));
     }
 
+    @Override
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
         TreeRegistration tree =
                 new TreeRegistration(node.scheduler(), node.manifest(), paths -> registerPlaced(paths, attributes));
@@ -123,7 +144,7 @@ public final class Writes implements AutoCloseable {
 
     /** A callback that adds the operations to a change. */
     @FunctionalInterface
-    public interface Filling {
+    private interface Filling {
         void fill(FileChange change) throws IOException, StorageException, InterruptedException;
     }
 
@@ -136,11 +157,13 @@ public final class Writes implements AutoCloseable {
         }
     }
 
+    @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
         return PendingCalls.await(node.scheduler(), deleteAsync(path));
     }
 
+    @Override
     public CompletableFuture<Boolean> deleteAsync(FilePath path) {
         CompletableFuture<Void> seen =
                 node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
@@ -172,10 +195,11 @@ public final class Writes implements AutoCloseable {
     }
 
     /** Lets {@code call} count as under way, and fail if this node is closed first. */
-    public void track(String what, CompletableFuture<?> call) {
+    protected void track(String what, CompletableFuture<?> call) {
         pending.track(what, call);
     }
 
+    /** The number of unfinished calls that change files. */
     public int underWay() {
         return pending.size();
     }
