@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
  * the next batch up to its timeout.
  *
- * <p>This class decides only <em>when</em> a step runs. Each {@link Commit} decides whether it may enter the log, and has its own outcome.
+ * <p>This class decides only <em>when</em> a step runs. Each {@link LocalCommit} decides whether it may enter the log, and has its own outcome.
  * Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting changes.
  */
 final class Combiner {
@@ -46,8 +46,8 @@ final class Combiner {
     private long timeoutNanos = MIN_TIMEOUT.toNanos();
 
     private static final class Batch {
-        final List<Commit> commits = new ArrayList<>();
-        /** For each change, the end of {@link Commit#syncBytes}. */
+        final List<LocalCommit> commits = new ArrayList<>();
+        /** For each change, the end of {@link LocalCommit#syncBytes}. */
         final List<CompletableFuture<?>> synced = new ArrayList<>();
 
         int operations;
@@ -74,7 +74,7 @@ final class Combiner {
     }
 
     /** Commits a change. Blocks while its bytes are synced, and while the writer has no capacity for a change that needs no other member. */
-    void commit(Commit commit) {
+    void commit(LocalCommit commit) {
         Change change = commit.change();
         int operations = change.puts().size() + change.deletes().size();
         long bytes = change.puts().stream().mapToLong(Change.Put::sizeBytes).sum();
@@ -103,7 +103,8 @@ final class Combiner {
     }
 
     /** Returns the batch if this change completes it. The caller must {@link #hold} it. */
-    private synchronized @Nullable Run join(Commit commit, CompletableFuture<?> synced, int operations, long bytes) {
+    private synchronized @Nullable Run join(
+            LocalCommit commit, CompletableFuture<?> synced, int operations, long bytes) {
         if (!fits(next.operations + operations, next.bytes + bytes)) {
             await(next, 1);
         }
@@ -165,26 +166,27 @@ final class Combiner {
     }
 
     private void hold(Run run) {
-        List<Commit> commits = run.batch().commits;
+        List<LocalCommit> commits = run.batch().commits;
         CompletableFuture<?> answered = holdAndPoll(commits);
         // One fsync of the directory serves all. On a caller's thread, an interrupt would fail the others.
         CompletableFuture<?> kept =
-                all(run.batch().synced).thenRunAsync(() -> commits.forEach(Commit::keep), scheduler::executeSoon);
+                all(run.batch().synced).thenRunAsync(() -> commits.forEach(LocalCommit::keep), scheduler::executeSoon);
         var unused = CompletableFuture.allOf(kept, CompletableFuture.anyOf(answered, run.late()))
                 .whenCompleteAsync((all, failure) -> log(run), scheduler::executeSoon);
     }
 
     /** Sends the hold requests, and one poll for all conditions. Completes when waiting for more responses would delay the others. */
-    private CompletableFuture<?> holdAndPoll(List<Commit> commits) {
+    private CompletableFuture<?> holdAndPoll(List<LocalCommit> commits) {
         List<CompletableFuture<?>> steps = new ArrayList<>();
         List<Need> needs = commits.stream()
-                .map(Commit::need)
+                .map(LocalCommit::need)
                 .filter(need -> !need.held().isDone())
                 .toList();
         if (!needs.isEmpty()) {
             steps.add(quorum.hold(needs));
         }
-        List<Commit> unchecked = commits.stream().filter(Commit::hasCondition).toList();
+        List<LocalCommit> unchecked =
+                commits.stream().filter(LocalCommit::hasCondition).toList();
         if (!unchecked.isEmpty()) {
             CompletableFuture<Void> poll = barrier.get();
             unchecked.forEach(commit -> steps.add(commit.check(poll)));
@@ -194,7 +196,7 @@ final class Combiner {
 
     private void log(Run run) {
         List<CompletableFuture<?>> outcomes = new ArrayList<>();
-        for (Commit commit : run.batch().commits) {
+        for (LocalCommit commit : run.batch().commits) {
             // A change that never gets its quorum says nothing about the speed of this node.
             CompletableFuture<?> outcome = commit.proposeWhenReady(true, () -> adaptTimeout(run));
             if (outcome != null) {

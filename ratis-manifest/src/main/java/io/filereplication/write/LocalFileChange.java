@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The {@link FileChange} of a real node. Copies the bytes of each put to this node's disk, and hands them to its {@link Commit}. Not thread-safe. */
+/** The {@link FileChange} of a real node. Copies the bytes of each put to this node's disk, and hands them to its {@link LocalCommit}. Not thread-safe. */
 final class LocalFileChange extends ChangeDraft {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileChange.class);
     private static final int COPY_BYTES = 1 << 20;
@@ -38,14 +38,14 @@ final class LocalFileChange extends ChangeDraft {
 
     private final PendingCalls pending;
     private final LocalNode node;
-    private final Commit commit;
+    private final LocalCommit commit;
     /** Put files whose bytes are not synced yet. Each has a file descriptor. */
     private final List<PendingFile> open = new ArrayList<>();
 
     LocalFileChange(PendingCalls pending, LocalNode node, Combiner combiner) {
         this.pending = pending;
         this.node = node;
-        this.commit = new Commit(node, combiner, this);
+        this.commit = new LocalCommit(node, combiner, this);
     }
 
     @Override
@@ -323,7 +323,7 @@ final class LocalFileChange extends ChangeDraft {
         return commit.result;
     }
 
-    /** See {@link Commit#result}. */
+    /** See {@link LocalCommit#result}. */
     CompletableFuture<List<FileEntry>> result() {
         return commit.result;
     }

@@ -52,7 +52,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The steps run one after another, each on the thread that has ended the step before, so they need no lock and no thread of their own. The
  * {@link Combiner} decides when steps 2 to 4 run, so that small changes share them. No step throws.
  */
-final class Commit {
+final class LocalCommit {
     /** A caller waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
     private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
 
@@ -105,7 +105,7 @@ final class Commit {
     private CompletableFuture<?> checked = CompletableFuture.completedFuture(null);
 
     @SuppressWarnings("NullAway.Init")
-    Commit(LocalNode node, Combiner combiner, ChangeDraft draft) {
+    LocalCommit(LocalNode node, Combiner combiner, ChangeDraft draft) {
         this.node = node;
         this.combiner = combiner;
         this.draft = draft;

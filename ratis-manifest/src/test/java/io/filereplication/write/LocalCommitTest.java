@@ -37,7 +37,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** A caller gives up in each state of its change, and gets the entry that its own change has made. No change expires for ever. */
-final class CommitTest {
+final class LocalCommitTest {
     private static final NodeId OTHER = NodeId.of("n2");
     private static final FilePath A = FilePath.of("a");
     private static final Attributes MINE = Attributes.of(Map.of("by", "me"));
