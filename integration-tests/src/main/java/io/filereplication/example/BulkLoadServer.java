@@ -1,0 +1,140 @@
+package io.filereplication.example;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.StorageException;
+import io.filereplication.plugin.FileReplicationServer;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.UUID;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.retry.RetryPolicy;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.TimeDuration;
+
+/** A Ratis server whose log entries name replicated files. See "A log entry that names a file" in docs/embedding.md. */
+final class BulkLoadServer implements AutoCloseable {
+    private static final RetryPolicy FOR_30_SECONDS =
+            RetryPolicies.retryUpToMaximumCountWithFixedSleep(300, TimeDuration.ONE_SECOND.multiply(0.1));
+
+    private final BulkLoadStateMachine stateMachine = new BulkLoadStateMachine();
+    private final FileReplicationServer server;
+    private final FileReplication files;
+    private final RaftGroupId group;
+
+    /** Starts the server. {@code directory} has the secret, and gets the files. */
+    BulkLoadServer(RaftPeerId id, RaftGroup members, RaftProperties properties, Path directory, int dataPort)
+            throws IOException {
+        group = members.getGroupId();
+        server = FileReplicationServer.newBuilder()
+                .setServerId(id)
+                .setGroup(members)
+                .setProperties(properties)
+                .setStateMachine(stateMachine)
+                .setFiles(directory, dataPort)
+                .build();
+        files = server.files(group);
+        stateMachine.readFrom(files);
+        server.start();
+    }
+
+    /** Replicates a file under a name that is never used again, so that its log entry means the same bytes on every member and in every replay. */
+    FilePath upload(Path source) throws IOException, StorageException, InterruptedException {
+        FilePath path = FilePath.of("loads/" + UUID.randomUUID());
+        files.put(path, source, Attributes.NONE);
+        return path;
+    }
+
+    /**
+     * Loads a file that {@link #upload} has returned. After an exception, the entry may still be committed, so call this again and never
+     * delete the file. A repeated entry has no effect.
+     */
+    void load(FilePath uploaded) throws IOException {
+        try (RaftClient client = client(members(), FOR_30_SECONDS)) {
+            requireSuccess(client.io().send(Message.valueOf(uploaded.value())));
+        }
+    }
+
+    /**
+     * Deletes the files whose entries no member can apply again, and returns their number. Only the leader does so, because it has the newest
+     * members. Do not call this while a member is being added, which gets entries before it is in the configuration.
+     *
+     * @throws IOException if a member does not reply. It may need every file
+     */
+    int deleteLoadedFiles() throws IOException, StorageException, InterruptedException {
+        if (!division().getInfo().isLeaderReady()) {
+            return 0;
+        }
+        List<RaftPeer> members = members();
+        long firstNeeded = Long.MAX_VALUE;
+        try (RaftClient client = client(members, RetryPolicies.noRetry())) {
+            for (RaftPeer member : members) {
+                RaftClientReply reply = requireSuccess(client.io().sendStaleRead(Message.EMPTY, 0, member.getId()));
+                firstNeeded = Math.min(
+                        firstNeeded,
+                        Long.parseLong(reply.getMessage().getContent().toStringUtf8()));
+            }
+        }
+        int deleted = 0;
+        for (FilePath path : stateMachine.loadedBefore(firstNeeded)) {
+            if (files.get(path) != null && files.delete(path)) {
+                deleted++;
+            }
+        }
+        return deleted;
+    }
+
+    /** Voters and listeners, also those of a change that is under way. */
+    private List<RaftPeer> members() throws IOException {
+        RaftConfiguration configuration = division().getRaftConf();
+        List<RaftPeer> members = new ArrayList<>(configuration.getAllPeers(RaftPeerRole.FOLLOWER));
+        members.addAll(configuration.getAllPeers(RaftPeerRole.LISTENER));
+        return members;
+    }
+
+    private RaftServer.Division division() throws IOException {
+        return server.server().getDivision(group);
+    }
+
+    private RaftClient client(List<RaftPeer> members, RetryPolicy retries) {
+        return RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(group, members))
+                .setProperties(server.server().getProperties())
+                .setRetryPolicy(retries)
+                .build();
+    }
+
+    private static RaftClientReply requireSuccess(RaftClientReply reply) throws IOException {
+        if (!reply.isSuccess()) {
+            throw reply.getException();
+        }
+        return reply;
+    }
+
+    BulkLoadStateMachine stateMachine() {
+        return stateMachine;
+    }
+
+    FileReplicationServer server() {
+        return server;
+    }
+
+    @Override
+    public void close() {
+        stateMachine.stopWaiting();
+        server.close();
+    }
+}
