@@ -280,15 +280,11 @@ public final class Manifest implements ManifestView {
     private void tell(Consumer<ManifestListener> event) {
         announcing = Thread.currentThread();
         try {
-            tellAll(event);
+            for (ManifestListener listener : listeners) {
+                tell(() -> event.accept(listener));
+            }
         } finally {
             announcing = null;
-        }
-    }
-
-    private void tellAll(Consumer<ManifestListener> event) {
-        for (ManifestListener listener : listeners) {
-            tell(() -> event.accept(listener));
         }
     }
 

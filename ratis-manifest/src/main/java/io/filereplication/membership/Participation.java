@@ -68,9 +68,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final LogIdentity peers;
     /** False in an application's own server, where the application decides who is a member and when a group begins. */
     private final boolean managesMembers;
-    /** True if the application may have given the plugin the id of a group of its own. */
-    private final boolean mayBeForeignLog;
-
+    /** True if the application's own state machine contains the manifest. */
     private final boolean isOfApplication;
 
     private final AtomicBoolean isRecordQueued = new AtomicBoolean();
@@ -78,7 +76,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** True once a member has reported the history of a manifest, which shows that the group's log is not foreign. */
     private volatile boolean hasMemberWithManifest;
 
-    /** The members whose last response came from a manifest, with or without a history. */
+    /** The members whose last response came from a manifest that has no history yet. */
     private final Set<NodeId> withManifest = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isFirstEntryForced;
@@ -135,7 +133,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.host = host;
         this.witness = witness;
         this.managesMembers = enrollment != null;
-        this.mayBeForeignLog = !managesMembers && !isOfApplication;
         this.isOfApplication = isOfApplication;
         Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
@@ -204,7 +201,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return !awaitsFirstEntry()
                     || (log.isLeaderReady() && withoutManifest().isEmpty());
         }
-        return !mayBeForeignLog
+        return managesMembers // otherwise the plugin may have got the id of an application's group
                 || (hasMemberWithManifest && log.hasLeader() && host.manifest().stopped() == null)
                 || host.manifest().history() != null
                 || (host.manifest().stopped() == null && (log.isLeaderReady() || log.expectedHistory() != null));
@@ -438,13 +435,12 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
         @Override
         public void onReply(NodeId member, MemberLog reply) {
-            if (reply.history() != null && !reply.history().isEmpty()) {
-                hasMemberWithManifest = true;
-            }
-            if (reply.history() != null) {
+            if (reply.history() == null) {
+                withManifest.remove(member);
+            } else if (reply.history().isEmpty()) {
                 withManifest.add(member);
             } else {
-                withManifest.remove(member);
+                hasMemberWithManifest = true;
             }
             var unused = update(new LogState.Response(member, reply));
         }

@@ -16,6 +16,7 @@ import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Predicate;
@@ -25,6 +26,8 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcConfigKeys.Admin;
+import org.apache.ratis.grpc.GrpcConfigKeys.Client;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
@@ -291,16 +294,13 @@ final class NodeChecks {
 
     /** Checks that the hosts of {@link #listening} can be resolved. */
     static void hostsAreKnown(RaftPeer listening) {
-        known("address", listening.getAddress());
-        known("data stream address", listening.getDataStreamAddress());
-    }
-
-    private static void known(String what, String address) {
-        if (NetUtils.createSocketAddr(address).isUnresolved()) {
-            throw new IllegalArgumentException(
-                    "The host of this node's " + what + " " + address
-                            + " is unknown: use a host name that all members can resolve, or the IP address",
-                    new UnknownHostException(address));
+        for (String address : List.of(listening.getAddress(), listening.getDataStreamAddress())) {
+            if (NetUtils.createSocketAddr(address).isUnresolved()) {
+                String what = address.equals(listening.getAddress()) ? "address " : "data stream address ";
+                String wayOut = " is unknown: use a host name that all members can resolve, or the IP address";
+                throw new IllegalArgumentException(
+                        "The host of this node's " + what + address + wayOut, new UnknownHostException(address));
+            }
         }
     }
 
@@ -331,15 +331,34 @@ final class NodeChecks {
                 listening.getDataStreamAddress(),
                 NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
-        for (GrpcRole role : GrpcRole.values()) {
-            int port = role.ownPort(properties, raftPort);
-            if (port > 0) {
-                String what = role == GrpcRole.ADMIN ? "admin address" : "client address";
-                TlsConf tls = either(parameters.get(role.tlsKey, TlsConf.class), grpc);
-                ports.add(new Port(what, listenAddress(properties.getTrimmed(role.hostKey), port), tls));
-            }
+        if (isOwnPort(Admin.port(properties), raftPort)) {
+            String address = listenAddress(Admin.host(properties), Admin.port(properties));
+            ports.add(new Port("admin address", address, either(Admin.tlsConf(parameters), grpc)));
+        }
+        if (isOwnPort(Client.port(properties), raftPort)) {
+            String address = listenAddress(Client.host(properties), Client.port(properties));
+            ports.add(new Port("client address", address, either(Client.tlsConf(parameters), grpc)));
         }
         return ports;
+    }
+
+    /** Returns true if Ratis opens {@code port} for its admin or client service. Otherwise that service shares the Raft port and its TLS. */
+    static boolean isOwnPort(int port, int raftPort) {
+        return port > 0 && port != raftPort;
+    }
+
+    /** Returns a read-only view for clients of other members. Ratis's client would use the TLS of a service also at the Raft port. */
+    static Parameters forClients(RaftProperties properties, Parameters ofServer) {
+        int raftPort = GrpcConfigKeys.Server.port(properties);
+        Map<String, Integer> ports = Map.of(
+                Admin.TLS_CONF_PARAMETER, Admin.port(properties), Client.TLS_CONF_PARAMETER, Client.port(properties));
+        return new Parameters() {
+            @Override
+            public <T> T get(String key, Class<T> type) {
+                boolean isShared = ports.containsKey(key) && !isOwnPort(ports.get(key), raftPort);
+                return ofServer.get(isShared ? GrpcConfigKeys.Server.TLS_CONF_PARAMETER : key, type);
+            }
+        };
     }
 
     private static @Nullable TlsConf either(@Nullable TlsConf ofPort, @Nullable TlsConf otherwise) {
@@ -361,13 +380,8 @@ final class NodeChecks {
      * stream independently, and ends the JVM if a gRPC port is taken.
      */
     static void portsDiffer(RaftProperties properties, Parameters parameters) {
-        RaftPeer listening = RaftPeer.newBuilder()
-                .setId("self")
-                .setAddress(
-                        listenAddress(GrpcConfigKeys.Server.host(properties), GrpcConfigKeys.Server.port(properties)))
-                .setDataStreamAddress(listenAddress(
-                        NettyConfigKeys.DataStream.host(properties), NettyConfigKeys.DataStream.port(properties)))
-                .build();
+        RaftPeer.Builder unset = RaftPeer.newBuilder().setId("self").setAddress("0.0.0.0:0");
+        RaftPeer listening = listening(unset.setDataStreamAddress("0.0.0.0:0").build(), properties);
         List<Port> ports = ports(listening, properties, parameters);
         for (Port port : ports) {
             for (Port other : ports.subList(0, ports.indexOf(port))) {

@@ -287,8 +287,7 @@ final class SetupCheck {
             }
         }
         if (shipsSnapshots && !hasRegistry && !server.getGroupIds().iterator().hasNext()) {
-            findings.doubts.add(
-                    "The plugin's registry is not in use, so no group will get a snapshot: " + USE_REGISTRY);
+            findings.doubts.add("The plugin's registry is not in use, so no group gets a snapshot: " + USE_REGISTRY);
         }
     }
 
@@ -411,14 +410,9 @@ final class SetupCheck {
             String address = addresses.addressOf(member);
             boolean isSelf = id.equals(server.getId());
             if (isSelf && files != null) {
-                checkRole(GrpcRole.CLIENT, member.getClientAddress(), member, true, findings);
-                // Without a group beside, only a change of members needs this service.
-                checkRole(
-                        GrpcRole.ADMIN,
-                        member.getAdminAddress(),
-                        member,
-                        files.raft().isBeside(),
-                        findings);
+                checkService("Client", GrpcConfigKeys.Client.PORT_KEY, member.getClientAddress(), true, findings);
+                boolean needsAdmin = files.raft().isBeside(); // otherwise only for a change of members
+                checkService("Admin", GrpcConfigKeys.Admin.PORT_KEY, member.getAdminAddress(), needsAdmin, findings);
             }
             if (address == null && isSelf) {
                 findings.mistakes.add("Peer " + id + " has no data stream address in group " + group.getGroupId()
@@ -450,16 +444,14 @@ final class SetupCheck {
     }
 
     /** Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the Raft address. */
-    private void checkRole(
-            GrpcRole role, @Nullable String published, RaftPeer member, boolean isNeeded, Findings findings) {
-        int port = role.ownPort(properties, GrpcConfigKeys.Server.port(properties));
-        if (port > 0 && (published == null || published.isEmpty() || published.equals(member.getAddress()))) {
-            findings.add(
-                    isNeeded,
-                    role.portKey + " is " + port + ", but peer " + self
-                            + " has no address with this port, so the members cannot call it: call "
-                            + (role == GrpcRole.ADMIN ? "setAdminAddress" : "setClientAddress")
-                            + " on each RaftPeer. If the group has run before, also pass these peers to GroupSettings.withAddresses");
+    private void checkService(String name, String key, @Nullable String published, boolean isNeeded, Findings to) {
+        int port = properties.getInt(key, 0);
+        if (NodeChecks.isOwnPort(port, GrpcConfigKeys.Server.port(properties))
+                && (published == null || published.isEmpty())) {
+            String message = key + " is " + port + ", but peer " + self + " has no such address, so no member can call"
+                    + " it: call set" + name + "Address on each RaftPeer. If the group has run before, also pass these"
+                    + " peers to GroupSettings.withAddresses";
+            to.add(isNeeded, message);
         }
     }
 

@@ -61,7 +61,7 @@ final class SharedParts implements AutoCloseable {
         this.self = self;
         this.clusterName = clusterName;
         this.properties = properties;
-        this.parameters = GrpcRole.forClients(properties, parameters);
+        this.parameters = NodeChecks.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
         groupThreads = new SharedThreads(self + "-groups");
@@ -133,7 +133,7 @@ final class SharedParts implements AutoCloseable {
         return properties;
     }
 
-    /** See {@link GrpcRole#forClients}. */
+    /** See {@link NodeChecks#forClients}. */
     Parameters parameters() {
         return parameters;
     }

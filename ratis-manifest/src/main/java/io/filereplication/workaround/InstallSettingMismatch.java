@@ -16,10 +16,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.thirdparty.io.grpc.Metadata;
-import org.apache.ratis.thirdparty.io.grpc.ServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
-import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -32,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * <p>This interceptor ends such a call after a pause and without a reply, and reports the cause once a minute. No reply is both safe and
  * quiet: a leader that streams a snapshot counts it as installed after replies such as {@code IN_PROGRESS}, and logs the failures.
  */
-public final class InstallSettingMismatch implements ServerInterceptor {
+public final class InstallSettingMismatch extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstallSettingMismatch.class);
 
     /** A mismatch has ended if no leader has repeated its request for this long. */
@@ -62,33 +58,20 @@ public final class InstallSettingMismatch implements ServerInterceptor {
     }
 
     @Override
-    public <Q, R> ServerCall.Listener<Q> interceptCall(
-            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new RejectingListener<>(call, handler.startCall(call, headers)) {
-            @Override
-            void onRequest(Q message) {
-                if (message instanceof InstallSnapshotRequestProto request && rejects(request)) {
-                    reject(Status.OK, afterPause);
-                } else {
-                    pass(message);
-                }
-            }
-        };
-    }
-
-    private boolean rejects(InstallSnapshotRequestProto request) {
+    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         RaftGroupId group =
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
         if (request.hasSnapshotChunk() == expectsChunks
                 || AppendEntriesFix.log(server.get(), request.getServerRequest().getRaftGroupId()) == null) {
             mismatches.remove(group);
-            return false;
+            return request;
         }
         String leader = request.getServerRequest().getRequestorId().toStringUtf8();
         Mismatch mismatch = new Mismatch(leader.replaceAll("\\p{Cntrl}", "?"), time.nanoTime());
         mismatches.put(group, mismatch);
         log.failure(LOG, "{}: {}", group, describe(mismatch));
-        return true;
+        call.reject(Status.OK, afterPause);
+        return request;
     }
 
     /** The cause and the way out, while a mismatch keeps this member of the group from its snapshot. Never blocks. */

@@ -14,10 +14,6 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.thirdparty.io.grpc.Metadata;
-import org.apache.ratis.thirdparty.io.grpc.ServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
-import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -39,7 +35,7 @@ import org.slf4j.LoggerFactory;
  * the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot: the fix tells Ratis that this
  * entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group on this server at the next entry.
  */
-public final class InstalledSnapshotFix implements ServerInterceptor {
+public final class InstalledSnapshotFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstalledSnapshotFix.class);
 
     /** A state machine that downloads a snapshot before Ratis installs it. */
@@ -66,18 +62,11 @@ public final class InstalledSnapshotFix implements ServerInterceptor {
     }
 
     @Override
-    public <Q, R> ServerCall.Listener<Q> interceptCall(
-            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new RejectingListener<>(call, handler.startCall(call, headers)) {
-            @Override
-            void onRequest(Q message) {
-                if (message instanceof InstallSnapshotRequestProto request && !isReadyFor(request)) {
-                    reject("Removes log entries that were never committed");
-                } else {
-                    pass(message);
-                }
-            }
-        };
+    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+        if (!isReadyFor(request)) {
+            call.reject("Removes log entries that were never committed");
+        }
+        return request;
     }
 
     /** Returns true if Ratis can handle the request now. Never waits for the disk. */

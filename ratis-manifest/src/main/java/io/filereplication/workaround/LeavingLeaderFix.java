@@ -6,10 +6,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.thirdparty.io.grpc.Metadata;
-import org.apache.ratis.thirdparty.io.grpc.ServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
-import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -24,7 +20,7 @@ import org.slf4j.LoggerFactory;
  * be inside the snapshot. So Ratis first gets a copy of the notification with an invalid term: it rejects that copy before it sets
  * the mark, logs a warning, and then adopts and stores the configuration, as it does after every notification.
  */
-public final class LeavingLeaderFix implements ServerInterceptor {
+public final class LeavingLeaderFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(LeavingLeaderFix.class);
     private static final long INVALID_TERM = -1;
 
@@ -36,23 +32,14 @@ public final class LeavingLeaderFix implements ServerInterceptor {
     }
 
     @Override
-    public <Q, R> ServerCall.Listener<Q> interceptCall(
-            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new RejectingListener<>(call, handler.startCall(call, headers)) {
-            @Override
-            @SuppressWarnings("unchecked") // The corrected message has the type of the original.
-            void onRequest(Q message) {
-                if (!(message instanceof InstallSnapshotRequestProto request) || !isFromLeavingLeader(request)) {
-                    pass(message);
-                } else if (deliverConfiguration(request)) {
-                    pass((Q) request.toBuilder()
-                            .clearLastRaftConfigurationLogEntryProto()
-                            .build());
-                } else {
-                    reject("Cannot adopt the leader's configuration yet");
-                }
-            }
-        };
+    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+        if (!isFromLeavingLeader(request)) {
+            return request;
+        }
+        if (!deliverConfiguration(request)) {
+            call.reject("Cannot adopt the leader's configuration yet");
+        }
+        return request.toBuilder().clearLastRaftConfigurationLogEntryProto().build();
     }
 
     private static boolean isFromLeavingLeader(InstallSnapshotRequestProto request) {
