@@ -153,7 +153,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     }
 
     /** Returns {@code member} with the addresses that this node uses for it. */
-    private RaftPeer where(RaftPeer member) {
+    public RaftPeer where(RaftPeer member) {
         RaftPeer moved = addresses.get(member.getId());
         return moved == null
                 ? member

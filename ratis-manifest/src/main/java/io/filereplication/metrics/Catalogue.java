@@ -81,6 +81,11 @@ public final class Catalogue {
                     "Look if it is 0 on every node: the member is down",
                     r -> byPeer(r.members().responding(), responds -> responds ? 1 : 0)),
             gauge(
+                    "members_differ",
+                    "1 if the files have other members than the application's group beside them",
+                    "Look if it stays 1, and switch off no server meanwhile: the status has the cause",
+                    r -> r.members().differ() ? 1 : 0),
+            gauge(
                     "disk_free_bytes",
                     "Free space on the disk of the files",
                     "Look if it is less than a tenth of the disk",

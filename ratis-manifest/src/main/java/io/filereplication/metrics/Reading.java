@@ -34,6 +34,7 @@ public record Reading(
      * @param votersResponding includes this node, if it is a voter
      * @param responding for each other member, true if it has replied lately
      * @param writesFail true while the writes of this node fail
+     * @param differ true while the members differ from those of the application's group
      */
     public record Members(
             boolean isLeader,
@@ -41,7 +42,19 @@ public record Reading(
             int voters,
             int votersResponding,
             Map<NodeId, Boolean> responding,
-            boolean writesFail) {}
+            boolean writesFail,
+            boolean differ) {
+        /** The members of a group that is beside no other. */
+        public Members(
+                boolean isLeader,
+                boolean hasLeader,
+                int voters,
+                int votersResponding,
+                Map<NodeId, Boolean> responding,
+                boolean writesFail) {
+            this(isLeader, hasLeader, voters, votersResponding, responding, writesFail, false);
+        }
+    }
 
     /** The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known. */
     public record Host(

@@ -269,7 +269,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * without mutual TLS. Idempotent.
      *
      * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data stream address,
-     * and that the addresses of the other members are known. Each message names the line to add.
+     * and that the named addresses of the other members are valid. Each message names the line to add.
      *
      * @throws IllegalArgumentException if a mistake prevents all transfers of a group that starts with the plugin for the first time.
      *     For a group that has run before or has only one member, the mistake is logged as an error
@@ -391,6 +391,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         private List<RaftPeer> dataStreamAddresses = List.of();
         private boolean shipsSnapshots;
         private boolean hasSecretTls;
+        private boolean followsMembers;
         private @Nullable Enrollment enrollment;
 
         private Builder() {}
@@ -459,10 +460,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * The data stream addresses of the members, for all groups. Only the id and the data stream address of each peer are used. They
          * take precedence over all other addresses. By default, the plugin uses a group's Raft configuration, and for a member that has
-         * no address there, the {@code RaftGroup} that was passed to the server.
+         * no address there, the {@code RaftGroup} that was passed to the server. If that has none either, the member itself tells its address.
          *
-         * <p>Needed if the configuration is older than the plugin, and the server is built without the group's peers: it finds its
-         * groups on the disk, or is about to join. Also corrects a wrong address, which {@code setConfiguration} cannot.
+         * <p>Needed for a port that is forwarded, and for members with release 0.4.0 or older that have no address in the configuration. Also
+         * corrects a wrong address, which {@code setConfiguration} cannot.
          *
          * @throws IllegalArgumentException if a peer has no data stream address, or an invalid one
          */
@@ -487,8 +488,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * The file group begins in the background, when the application's group has a leader, and each of its voters has replied, with or
          * without the plugin. From then on it needs a majority, like any group. {@link ReplicatedGroup#raftProblem} tells what it waits for.
          *
-         * <p>The file group does not follow later changes of members, because such a change must wait until the files are safe. Call {@link
-         * MemberChange#add} after you have added a member to your group, and {@link MemberChange#remove} before you stop one for good.
+         * <p>For later changes of members, call {@link #followMembers}. Otherwise call {@link MemberChange#add} after you have added a member
+         * to your group, and {@link MemberChange#remove} before you stop one for good. Each member reports a difference in its status.
          *
          * @throws IllegalArgumentException if {@code own} has a manifest
          */
@@ -498,6 +499,15 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         + " has its manifest inside your state machine, and needs no second group: call addGroup");
             }
             groupsBeside.add(own);
+            return this;
+        }
+
+        /**
+         * Lets each file group of {@link #addGroupBeside} follow the voters and listeners of your group, with the safe steps of {@link
+         * MemberChange}. Make this call on every member. Keep a removed server running until {@link ReplicatedGroup#awaitRemoved} returns.
+         */
+        public Builder followMembers() {
+            followsMembers = true;
             return this;
         }
 
@@ -587,9 +597,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     SnapshotShipping.replyPause(ofServer),
                     System::nanoTime,
                     NodeLog.of(self, null, System::nanoTime));
-            GroupTable opened = new GroupTable(
-                    new GroupParts.Host(shared, server, serving, new SnapshotReport(shipping, onDemand, mismatch)));
-            AddressBook addresses = new AddressBook(dataStreamAddresses);
+            GroupTable opened = new GroupTable(new GroupParts.Host(
+                    shared, server, serving, new SnapshotReport(shipping, onDemand, mismatch), followsMembers));
+            AddressBook addresses = new AddressBook(dataStreamAddresses, shared::requestAddress);
             addresses.installIn(installedIn); // before a group creates its transport
             SetupCheck setup = new SetupCheck(
                     RaftPeerId.valueOf(self.value()),
@@ -611,7 +621,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(opened, shipping, onDemand, mismatch)));
+                                interceptors(opened, addresses, shipping, onDemand, mismatch)));
                 isBuilt = true;
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
             } finally {
@@ -637,6 +647,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
 
         private static List<ServerInterceptor> interceptors(
                 GroupTable groups,
+                AddressBook addresses,
                 @Nullable SnapshotShipping shipping,
                 OnDemandShipping onDemand,
                 InstallSettingMismatch mismatch) {
@@ -653,6 +664,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);
+            interceptors.add(new PeerDiscovery(groups, addresses));
             interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }

@@ -108,6 +108,7 @@ public final class FileReplicationServer implements AutoCloseable {
         private Parameters parameters = new Parameters();
         private @Nullable Path directory;
         private int port;
+        private boolean followsMembers = true;
         private Consumer<FileReplicationPlugin.Builder> pluginOptions = plugin -> {};
         private UnaryOperator<GroupSettings> groupOptions = UnaryOperator.identity();
 
@@ -186,6 +187,15 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
+         * By default, the files {@linkplain FileReplicationPlugin.Builder#followMembers follow the members} of the application's group. With
+         * false, the application calls {@link ReplicatedGroup#changeMembers} itself.
+         */
+        public Builder followMembers(boolean follows) {
+            followsMembers = follows;
+            return this;
+        }
+
+        /**
          * Sets options of the plugin: {@code configurePlugin(plugin -> plugin.shipSnapshots().tlsFromSecret())}. {@code setSecrets}
          * replaces the file {@code secret}. The id, the properties and the parameters come from this builder. Calls add up.
          */
@@ -218,7 +228,7 @@ public final class FileReplicationServer implements AutoCloseable {
             RaftProperties settings = serverProperties();
             Parameters own = OwnedServer.ownParameters(parameters);
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder();
-            pluginOptions.accept(builder);
+            pluginOptions.accept(followsMembers ? builder.followMembers() : builder);
             if (!builder.hasSecrets()) {
                 builder.setSecrets(secrets(home.resolve("secret")));
             }

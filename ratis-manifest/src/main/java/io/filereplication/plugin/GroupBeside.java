@@ -2,12 +2,15 @@ package io.filereplication.plugin;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.StorageException;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.InitialPeers;
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -19,11 +22,11 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogInfoProto;
-import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupInfoReply;
@@ -40,7 +43,6 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.util.LifeCycle;
-import org.apache.ratis.util.ProtoUtils;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,7 +54,10 @@ import org.slf4j.LoggerFactory;
  * may have the only log of the file group, so a bootstrap awaits it without a timeout. A node that knows of such a log neither campaigns nor
  * votes while its own log is empty, because it may have lost its disk.
  *
- * <p>Thread-safe. One worker polls. Other threads only read {@link #problem} and {@link #isEstablished}.
+ * <p>A server that first started without peers has joined a running application, whose files may be on former members only. So it begins no
+ * bootstrap, and waits until the file group invites it.
+ *
+ * <p>Thread-safe. One worker polls. Other threads only read or set single fields.
  */
 final class GroupBeside {
     private static final Logger LOG = LoggerFactory.getLogger(GroupBeside.class);
@@ -64,9 +69,13 @@ final class GroupBeside {
     /** The first two entries of a log are the members and a writer session. */
     private static final long FIRST_CHANGE_INDEX = 2;
 
+    private static final String CONFIGURATION = "current/raft-meta.conf";
     private static final String HIDDEN = ".without-log";
     /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
     private static final String ESTABLISHED = "established";
+
+    /** Beside the group's Raft directory: the server first started without peers. */
+    private static final String JOINED = ".joined";
 
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
@@ -77,6 +86,10 @@ final class GroupBeside {
     private volatile boolean isPaused;
 
     private volatile boolean isEstablished;
+    private volatile boolean isInvited;
+    private volatile boolean isBootstrapAllowed;
+    /** True from the first start of the application's group until its initial peers are known. */
+    private volatile boolean isFirstStart;
 
     /** The reply of a voter of the application's group about the file group. */
     sealed interface Reply {
@@ -105,11 +118,46 @@ final class GroupBeside {
         record Wait(String reason) implements Decision {}
     }
 
-    GroupBeside(RaftGroupId ofApplication, GroupContext context) {
+    /** Call this before the server has the application's group. */
+    GroupBeside(RaftGroupId ofApplication, GroupContext context) throws StorageException {
         this.ofApplication = ofApplication;
         this.id = context.settings().group();
         this.context = context;
         this.time = context.newScheduler("beside", 1);
+        isFirstStart = NodeChecks.raftDirectories(context.node().properties(), ofApplication).stream()
+                .noneMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
+        if (isFirstStart) {
+            // Created in advance, because a leader may store its members here before this class sees the initial ones.
+            Path marker = joinedMarkers().get(0);
+            try {
+                Files.createDirectories(marker.toAbsolutePath().getParent());
+                DurableFiles.LOCAL.create(marker);
+            } catch (IOException e) {
+                throw GroupRaft.unusable(marker, e);
+            }
+        }
+    }
+
+    private List<Path> joinedMarkers() {
+        return NodeChecks.raftDirectories(context.node().properties(), id).stream()
+                .map(directory -> directory.resolveSibling(directory.getFileName() + JOINED))
+                .toList();
+    }
+
+    /** Deletes the marker if the application's group has its first start with peers. */
+    private void checkInitialPeers() throws IOException {
+        RaftServer.Division own = isFirstStart ? context.server().division(ofApplication) : null;
+        if (own == null) {
+            return;
+        }
+        RaftConfiguration configuration = own.getRaftConf();
+        Collection<RaftPeer> initial =
+                configuration.getLogEntryIndex() < 0 ? configuration.getCurrentPeers() : InitialPeers.of(own);
+        // A listener that waits to be added lists only itself.
+        if (!initial.stream().allMatch(RaftIds::isListener)) {
+            Files.deleteIfExists(joinedMarkers().get(0));
+        }
+        isFirstStart = false;
     }
 
     /** The id of the file group beside {@code ofApplication}. Stored directories have this name, so the function must never change. */
@@ -125,17 +173,26 @@ final class GroupBeside {
     static void hideIfEmpty(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : NodeChecks.raftDirectories(properties, id)) {
             if (Files.isDirectory(directory)
-                    && !Files.exists(directory.resolve("current/raft-meta.conf"))
+                    && !Files.exists(directory.resolve(CONFIGURATION))
                     && RaftDirectory.examine(directory, properties).isEmpty()) {
                 DurableFiles.LOCAL.move(directory, hidden(directory));
             }
         }
     }
 
-    /** Reverts {@link #hideIfEmpty}. */
+    /**
+     * Reverts {@link #hideIfEmpty}. Versions after Ratis 3.3.0 store a group's bootstrap members, and reject other ones (RATIS-2661). So of
+     * Ratis's files, only the vote and the empty log stay.
+     */
     static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : NodeChecks.raftDirectories(properties, id)) {
             if (Files.isDirectory(hidden(directory)) && !Files.exists(directory)) {
+                for (File file : Objects.requireNonNullElse(
+                        hidden(directory).resolve("current").toFile().listFiles(File::isFile), new File[0])) {
+                    if (!file.getName().matches("raft-meta|log_.*")) {
+                        Files.delete(file.toPath());
+                    }
+                }
                 DurableFiles.LOCAL.move(hidden(directory), directory);
             }
         }
@@ -153,6 +210,16 @@ final class GroupBeside {
     /** Returns true if this process has found the file group on another member, and had no log of its own. */
     boolean isEstablished() {
         return isEstablished;
+    }
+
+    /** Call this when a member of the file group wants to add this node. */
+    void onInvited() {
+        isInvited = true;
+    }
+
+    /** See {@link ReplicatedGroup#allowBootstrap}. */
+    void allowBootstrap() {
+        isBootstrapAllowed = true;
     }
 
     /** Call this once, when the plugin was started with its server. Never blocks. */
@@ -185,6 +252,7 @@ final class GroupBeside {
 
     /** Adds the group to the server if its members can be decided. Returns the reason to poll again. */
     private Optional<String> step() throws IOException {
+        checkInitialPeers();
         RaftServer server = context.server().started();
         if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
             return Optional.of("The Raft server does not run");
@@ -202,7 +270,8 @@ final class GroupBeside {
         }
         RaftServer.Division division = context.division();
         if (division == null || division.getRaftConf().getCurrentPeers().isEmpty()) {
-            return Optional.of("The files beside " + ofApplication + " wait until this node is added: call"
+            return Optional.of("The files beside " + ofApplication
+                    + " wait until this node is added. Unless they follow that group, call"
                     + " plugin.group(id).changeMembers().add(peer, timeout) on a member that has them");
         }
         if (isPaused) {
@@ -224,14 +293,12 @@ final class GroupBeside {
             return new Decision.Wait("until the server has that group: give its id to addGroupBeside");
         }
         RaftConfiguration configuration = own.getRaftConf();
-        if (!isCurrent(own, configuration)
-                || configuration.getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) == null) {
+        if (!isCurrent(own, configuration)) {
             return new Decision.Wait("until that group has a leader, and this node is its member");
         }
         AddressBook addresses = AddressBook.in(context.node().parameters());
         List<RaftPeer> members = new ArrayList<>();
-        for (RaftPeer member :
-                withRoles(configuration.getCurrentPeers(), configuration.getCurrentPeers(RaftPeerRole.LISTENER))) {
+        for (RaftPeer member : Members.of(configuration).all()) {
             // A configuration that is older than the plugin has no data stream addresses.
             RaftPeer named = context.settings().addresses().stream()
                     .filter(moved -> moved.getId().equals(member.getId()))
@@ -254,12 +321,25 @@ final class GroupBeside {
                 .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
             replies.put(self, new Reply.Established(List.of()));
         }
-        return decide(self, members, replies);
+        Decision decision = decide(self, members, replies);
+        if (isInvited && !(decision instanceof Decision.Follow)) {
+            return awaitAddition(self, members);
+        }
+        boolean begins = decision instanceof Decision.Start
+                && replies.values().stream().noneMatch(Reply.Bootstrapping.class::isInstance);
+        if (begins && !isBootstrapAllowed && joinedMarkers().stream().anyMatch(Files::exists)) {
+            return new Decision.Wait(
+                    "until they add this node, which first started without peers. No voter of that group has them, so keep"
+                            + " its former members running. Unless the files follow that group, call changeMembers().add there. If there never"
+                            + " were files, call allowBootstrap() on one voter");
+        }
+        return decision;
     }
 
-    /** Returns true if the log has reached the present leader's term, and no change of members is under way. */
-    private static boolean isCurrent(RaftServer.Division division, RaftConfiguration configuration) {
+    /** Returns true if the server is a member, its log has reached the present leader's term, and no change of members is under way. */
+    static boolean isCurrent(RaftServer.Division division, RaftConfiguration configuration) {
         if (division.getInfo().getLeaderId() == null
+                || configuration.getPeer(division.getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) == null
                 || !configuration.getPreviousPeers().isEmpty()) {
             return false;
         }
@@ -292,10 +372,7 @@ final class GroupBeside {
             }
         }
         if (established.stream().anyMatch(known -> !known.isEmpty())) {
-            // Ratis takes the role of a listener from this list.
-            return new Decision.Follow(members.stream()
-                    .filter(peer -> peer.getId().equals(self) && RaftIds.isListener(peer))
-                    .toList());
+            return awaitAddition(self, members);
         }
         if (!established.isEmpty()) {
             return new Decision.Wait(
@@ -329,23 +406,27 @@ final class GroupBeside {
                         + " addresses of " + without);
     }
 
+    private static Decision awaitAddition(RaftPeerId self, List<RaftPeer> members) {
+        // Ratis takes the role of a listener from this list.
+        return new Decision.Follow(members.stream()
+                .filter(peer -> peer.getId().equals(self) && RaftIds.isListener(peer))
+                .toList());
+    }
+
     private Reply request(RaftPeer voter) {
         GroupInfoReply info;
         try {
-            info = RatisGroup.info(context, voter);
+            info = RatisGroup.info(context.node(), id, voter);
         } catch (GroupMismatchException e) {
             return hasDataStream(voter) ? new Reply.Absent() : new Reply.WithoutPlugin();
         } catch (IOException | RuntimeException e) {
             return new Reply.Silent(RatisGroup.rootCause(e));
         }
-        RaftConfigurationProto configuration = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
-        List<RaftPeer> members = withRoles(
-                ProtoUtils.toRaftPeers(configuration.getPeersList()),
-                ProtoUtils.toRaftPeers(configuration.getListenersList()));
+        Members members = Members.of(info);
         if (mayHaveCommits(info.getLogInfoProto())) {
-            return new Reply.Established(members);
+            return new Reply.Established(members.all());
         }
-        return configuration.getPeersCount() == 0 ? new Reply.Absent() : new Reply.Bootstrapping(members);
+        return members.voters().isEmpty() ? new Reply.Absent() : new Reply.Bootstrapping(members.all());
     }
 
     /** After a restart, a voter may not know which of its entries are committed. */
@@ -353,27 +434,14 @@ final class GroupBeside {
         return log.hasCommitted() || log.hasLastSnapshot() || log.getLastEntry().getIndex() >= FIRST_CHANGE_INDEX;
     }
 
-    private static boolean hasDataStream(RaftPeer voter) {
+    private boolean hasDataStream(RaftPeer voter) {
         try {
-            NodeChecks.dataStreamAddress(voter.getId(), voter.getDataStreamAddress());
-            RatisGroup.probe(voter.getDataStreamAddress());
+            RatisGroup.probe(RatisGroup.dataStreamAddress(context.node(), voter));
             return true;
         } catch (IOException | IllegalArgumentException e) {
             LOG.debug("{} has no data stream", voter, e);
             return false;
         }
-    }
-
-    /** In a configuration, the list decides on the role of a peer. In a {@code RaftGroup}, its startup role does. */
-    private static List<RaftPeer> withRoles(Collection<RaftPeer> voters, Collection<RaftPeer> listeners) {
-        List<RaftPeer> all = new ArrayList<>();
-        voters.forEach(peer -> all.add(withRole(peer, RaftPeerRole.FOLLOWER)));
-        listeners.forEach(peer -> all.add(withRole(peer, RaftPeerRole.LISTENER)));
-        return all;
-    }
-
-    private static RaftPeer withRole(RaftPeer peer, RaftPeerRole role) {
-        return RaftPeer.newBuilder(peer).setStartupRole(role).build();
     }
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {

@@ -141,7 +141,7 @@ final class GroupFiles {
                 fetching.progressTimeout(),
                 routes != null,
                 context.newLog());
-        if (raft.isBeside()) {
+        if (raft.beside().isPresent()) {
             // The server gets such a group some time after the plugin's start.
             quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
         }

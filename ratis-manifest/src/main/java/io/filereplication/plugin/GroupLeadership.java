@@ -67,13 +67,22 @@ final class GroupLeadership implements Succession.Raft {
 
     private CompletableFuture<?> connect(NodeId voter) {
         RaftPeer peer = raft.members().peer(voter);
-        String address = peer == null
-                ? null
-                : AddressBook.in(context.node().parameters()).addressOf(peer);
+        if (peer == null) {
+            return CompletableFuture.completedFuture(null);
+        }
+        AddressBook addresses = AddressBook.in(context.node().parameters());
         // A missing address has an error of its own.
-        return address == null
-                ? CompletableFuture.completedFuture(null)
-                : context.node().portProbes().connect(address);
+        return addresses
+                .resolve(peer)
+                .exceptionally(unknown -> "")
+                .thenCompose(address -> address.isEmpty()
+                        ? CompletableFuture.<Void>completedFuture(null)
+                        : context.node().portProbes().connect(address))
+                .whenComplete((connected, failure) -> {
+                    if (failure != null) {
+                        addresses.forget(peer);
+                    }
+                });
     }
 
     private void onReturn(NodeId voter) {

@@ -35,6 +35,7 @@ final class GroupMonitor {
     private final GroupFiles files;
     private final MembershipReport report;
     private final LocalStatus status;
+    private final @Nullable Following following;
     private final Path storageRoot;
     private final Scheduler scheduler;
     /** Has a worker of its own, so that pulls do not delay the probes. */
@@ -50,7 +51,9 @@ final class GroupMonitor {
             GroupRaft raft,
             GroupLeadership leadership,
             GroupFiles files,
-            LocalStatus status) {
+            LocalStatus status,
+            @Nullable Following following) {
+        this.following = following;
         this.followsLog = () -> raft.health().problem().isEmpty() && manifest.stopped() == null;
         this.division = context::division;
         this.puller = files.puller();
@@ -69,6 +72,9 @@ final class GroupMonitor {
         puller.followsLog(followsLog.getAsBoolean());
         scheduler.schedule(RAFT_INTERVAL, this::pollRaft);
         scheduler.executeSoon(this::pollDisk);
+        if (following != null) {
+            following.start();
+        }
         probing.executeAfter(RAFT_INTERVAL, this::pollLinks);
     }
 

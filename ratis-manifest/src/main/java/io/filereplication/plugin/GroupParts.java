@@ -56,12 +56,20 @@ final class GroupParts implements AutoCloseable {
     private final GroupFiles files;
     private final GroupStatus status;
     private final MemberRequests requests;
+    /** Null unless this group gets the members of an application's group. */
+    private final @Nullable Following following;
+
     private final FormatUpgrade upgrade;
     private final GroupLifecycle lifecycle;
     private boolean isClosed;
 
     /** The parts of the plugin that each group uses. */
-    record Host(SharedParts node, LocalServer server, DataStreamServing serving, GroupStatus.Snapshots snapshots) {}
+    record Host(
+            SharedParts node,
+            LocalServer server,
+            DataStreamServing serving,
+            GroupStatus.Snapshots snapshots,
+            boolean followsMembers) {}
 
     /**
      * Opens the group's storage and creates its parts. Starts nothing. On failure nothing stays open.
@@ -120,6 +128,15 @@ final class GroupParts implements AutoCloseable {
                 () -> lifecycle().onStandingChecked());
         leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);
+        following = beside == null
+                ? null
+                : new Following(
+                        context,
+                        beside,
+                        host.followsMembers(),
+                        raft.members()::where,
+                        this::newRatisGroup,
+                        leadership::transferTo);
         status = new GroupStatus(
                 context,
                 manifest,
@@ -129,7 +146,8 @@ final class GroupParts implements AutoCloseable {
                 leadership.reachability(),
                 files,
                 latencies,
-                host.snapshots());
+                host.snapshots(),
+                following == null ? Optional::empty : following::problem);
         JoinHandler joinHandler = enrollment == null
                 ? null
                 : new JoinHandler(
@@ -160,7 +178,7 @@ final class GroupParts implements AutoCloseable {
                 successor -> leadership.transferTo(successor).join(),
                 files.clientScheduler(),
                 dutiesLog);
-        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, status.local());
+        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, status.local(), following);
         lifecycle = new GroupLifecycle(id, raft, files, status, monitor, duties, host.serving());
         subscribe(store);
     }
@@ -204,7 +222,16 @@ final class GroupParts implements AutoCloseable {
     }
 
     MemberChange changeMembers() {
-        return new MemberChange(new RatisGroup(context, manifest, raft, files, status, requests), context.scheduler());
+        return new MemberChange(newRatisGroup(), context.scheduler());
+    }
+
+    private RatisGroup newRatisGroup() {
+        return new RatisGroup(context, manifest, raft, files, status, requests, following);
+    }
+
+    /** Empty unless this group gets the members of an application's group. */
+    Optional<Following> following() {
+        return Optional.ofNullable(following);
     }
 
     boolean hasStateMachine() {

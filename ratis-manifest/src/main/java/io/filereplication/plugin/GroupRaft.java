@@ -152,12 +152,13 @@ final class GroupRaft {
         }
     }
 
-    boolean isBeside() {
-        return beside != null;
+    /** Empty unless this group gets the members of an application's group. */
+    Optional<GroupBeside> beside() {
+        return Optional.ofNullable(beside);
     }
 
     private Optional<Problem> exclusion() {
-        return (beside == null ? Optional.<Problem>empty() : beside.problem()).or(report::exclusion);
+        return beside().flatMap(GroupBeside::problem).or(report::exclusion);
     }
 
     private Joining newJoining(Enrollment own) {

@@ -49,7 +49,7 @@ final class GroupStatus {
         List<Problem> problems(RaftGroupId group);
     }
 
-    /** {@code stateMachine} is null if the application's own state machine contains the manifest. */
+    /** {@code stateMachine} is null if the application's own state machine contains the manifest. {@code difference} compares the members with the application's. */
     GroupStatus(
             GroupContext context,
             Manifest manifest,
@@ -59,7 +59,9 @@ final class GroupStatus {
             Reachability reachability,
             GroupFiles files,
             PullLatencies latencies,
-            Snapshots snapshots) {
+            Snapshots snapshots,
+            Supplier<Optional<Problem>> difference) {
+        problemSources.add(difference);
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
         Puller puller = files.puller();
@@ -94,7 +96,11 @@ final class GroupStatus {
                 files.fileServer().stats(),
                 raft.writer().numbers(),
                 context.server().isExposed(),
-                membersOf(context, raft, files.writeHealth().problem().isPresent()),
+                membersOf(
+                        context,
+                        raft,
+                        files.writeHealth().problem().isPresent(),
+                        difference.get().isPresent()),
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
@@ -113,7 +119,7 @@ final class GroupStatus {
                 context.continuations());
     }
 
-    private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean writesFail) {
+    private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean writesFail, boolean differ) {
         Map<NodeId, Boolean> responding = new HashMap<>();
         for (NodeId member : raft.members().members()) {
             if (!member.equals(context.self())) {
@@ -139,7 +145,8 @@ final class GroupStatus {
                         .filter(voter -> responding.getOrDefault(voter, true))
                         .count(),
                 responding,
-                writesFail);
+                writesFail,
+                differ);
     }
 
     private static Reading.Host hostOf(LocalStatus status) {

@@ -6,20 +6,28 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -42,6 +50,9 @@ import org.jspecify.annotations.Nullable;
  * </ol>
  *
  * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch everything first.
+ *
+ * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes these steps by itself. It
+ * rejects a change that contradicts that group, unless the change is forced.
  *
  * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
  * io.filereplication.ManifestListener} must not call them. Not thread-safe: each thread begins its own change.
@@ -72,6 +83,11 @@ public final class MemberChange {
     interface Group extends FilteredCopies.Source, AutoCloseable {
         /** The current members; without voters if this node is in no group. */
         Members members();
+
+        /** The members of the application's group, if this group follows them and they are known. */
+        default Optional<Members> followed() throws InterruptedException {
+            return Optional.empty();
+        }
 
         /** Returns true if this node knows a leader. Without a quorum there is none. */
         boolean hasLeader();
@@ -107,6 +123,31 @@ public final class MemberChange {
 
     /** Voters and listeners of a group. */
     record Members(List<RaftPeer> voters, List<RaftPeer> listeners) {
+        /** The new side of a configuration; no members for null. */
+        static Members of(@Nullable RaftConfiguration configuration) {
+            return configuration == null
+                    ? new Members(List.of(), List.of())
+                    : of(configuration.getCurrentPeers(), configuration.getCurrentPeers(RaftPeerRole.LISTENER));
+        }
+
+        static Members of(GroupInfoReply info) {
+            RaftConfigurationProto configuration = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
+            return of(
+                    ProtoUtils.toRaftPeers(configuration.getPeersList()),
+                    ProtoUtils.toRaftPeers(configuration.getListenersList()));
+        }
+
+        /** In a configuration, the list decides on the role of a peer. Everywhere else, its startup role does. */
+        private static Members of(Collection<RaftPeer> voters, Collection<RaftPeer> listeners) {
+            return new Members(withRole(voters, RaftPeerRole.FOLLOWER), withRole(listeners, RaftPeerRole.LISTENER));
+        }
+
+        private static List<RaftPeer> withRole(Collection<RaftPeer> peers, RaftPeerRole role) {
+            return peers.stream()
+                    .map(peer -> RaftPeer.newBuilder(peer).setStartupRole(role).build())
+                    .toList();
+        }
+
         @Nullable
         RaftPeer find(RaftPeerId id) {
             return all().stream()
@@ -119,19 +160,37 @@ public final class MemberChange {
             return Stream.concat(voters.stream(), listeners.stream()).toList();
         }
 
-        /** The voters that {@code other} does not have. */
-        List<RaftPeer> votersNotIn(Members other) {
-            return voters.stream()
-                    .filter(voter -> other.find(voter.getId()) == null)
+        /** The members that {@code other} does not have in any role. */
+        List<RaftPeer> notIn(Members other) {
+            return except(all(), other.all()).toList();
+        }
+
+        /** The members that {@code other} does not have in the same role, voters first. */
+        List<RaftPeer> lackingIn(Members other) {
+            return Stream.concat(except(voters, other.voters), except(listeners, other.listeners))
                     .toList();
         }
 
-        /** The voters that {@code other} has too. */
+        boolean isSame(Members other) {
+            return lackingIn(other).isEmpty() && other.lackingIn(this).isEmpty();
+        }
+
+        /** The voters that are no voters of {@code other}. */
+        List<RaftPeer> votersNotIn(Members other) {
+            return except(voters, other.voters).toList();
+        }
+
+        /** The voters that are voters of {@code other} too. */
         List<NodeId> votersAlsoIn(Members other) {
             return voters.stream()
-                    .filter(voter -> other.find(voter.getId()) != null)
+                    .filter(other.voters::contains)
                     .map(RaftIds::nodeId)
                     .toList();
+        }
+
+        /** Ratis compares peers by their ids. */
+        private static Stream<RaftPeer> except(List<RaftPeer> peers, List<RaftPeer> others) {
+            return peers.stream().filter(peer -> !others.contains(peer));
         }
 
         /** The number of copies with which a file survives the loss of any minority of the voters. */
@@ -199,10 +258,10 @@ public final class MemberChange {
      * count as a holder. The node must have been started with that role. No file relies on a listener, so the change waits for none. To
      * change the role of a member, remove it and add it again.
      *
-     * @param joining the node's id and the addresses at which the members reach it
+     * @param joining the node's id and the addresses at which the members reach it. Without a data stream address, they request it from the node
      * @return the voters
      * @throws MemberChangeException if the node is not a member with this role, or nobody knows yet
-     * @throws IllegalArgumentException if {@code joining} lacks an address
+     * @throws IllegalArgumentException if {@code joining} has no Raft address, or an invalid address
      */
     public List<RaftPeer> add(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {
         return add(joining, members -> members.with(joining), timeout);
@@ -219,15 +278,27 @@ public final class MemberChange {
 
     private List<RaftPeer> add(RaftPeer joining, UnaryOperator<Members> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
-        NodeChecks.peer(joining);
+        // The data stream address is optional.
+        NodeChecks.peer(
+                AddressBook.hasAddress(joining)
+                        ? joining
+                        : RaftPeer.newBuilder(joining)
+                                .setDataStreamAddress(joining.getAddress())
+                                .build());
         String name = joining.getId() + " at " + joining.getAddress();
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
             Members now = members();
+            rejectIfFollowing(
+                    followed ->
+                            !(RaftIds.isListener(joining) ? followed.listeners() : followed.voters()).contains(joining),
+                    joining.getId());
             RaftPeer known = now.find(joining.getId());
             if (known != null
                     && (!known.getAddress().equals(joining.getAddress())
-                            || !known.getDataStreamAddress().equals(joining.getDataStreamAddress()))) {
+                            || (AddressBook.hasAddress(known)
+                                    && AddressBook.hasAddress(joining)
+                                    && !known.getDataStreamAddress().equals(joining.getDataStreamAddress())))) {
                 throw new MemberChangeException(
                         Kind.INVALID,
                         joining.getId() + " is already a member, at " + known.getAddress() + " and "
@@ -267,7 +338,25 @@ public final class MemberChange {
                 throw new MemberChangeException(
                         Kind.INVALID, member + " is the last voter: add another member first", null);
             }
+            rejectIfFollowing(followed -> followed.find(member) != null, member);
             return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
+        }
+    }
+
+    /** Makes the change of {@code member} that the application's group has made. */
+    void follow(RaftPeerId member, UnaryOperator<Members> wanted, Duration timeout)
+            throws MemberChangeException, InterruptedException {
+        new Attempt(member + " was not changed", new Deadline(time, timeout)).change(wanted);
+    }
+
+    private void rejectIfFollowing(Predicate<Members> isContradicted, RaftPeerId member)
+            throws MemberChangeException, InterruptedException {
+        if (!isForced && group.followed().filter(isContradicted).isPresent()) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    "The files follow the members of the application's group, and would undo this change of " + member
+                            + ". Nothing was changed. Make the change in that group (setConfiguration)",
+                    null);
         }
     }
 
@@ -320,10 +409,8 @@ public final class MemberChange {
                 Members next = wanted.apply(now);
                 // Ratis itself waits until a new member has the log. So a new voter that responds counts for the
                 // quorum.
-                for (RaftPeer member : next.all()) {
-                    if (now.find(member.getId()) == null) {
-                        awaitResponse(member);
-                    }
+                for (RaftPeer member : next.lackingIn(now)) {
+                    awaitResponse(member);
                 }
                 if (!next.voters().equals(now.voters()) && !awaitSafety(now, next)) {
                     continue;
@@ -331,6 +418,12 @@ public final class MemberChange {
                 // The request itself can end the leader's term.
                 isSent |= group.hasLeader();
                 try {
+                    // Ratis does not wait for a listener that becomes a voter, and its last response may be old.
+                    for (RaftPeer listener : now.listeners()) {
+                        if (next.voters().contains(listener)) {
+                            group.check(listener);
+                        }
+                    }
                     group.set(now, next);
                     return next.voters();
                 } catch (IOException e) {

@@ -17,6 +17,7 @@ import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.stream.AddressBook;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.StagingTimeoutFix;
 import java.io.IOException;
@@ -40,7 +41,6 @@ import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcUtil;
-import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroup;
@@ -81,6 +81,7 @@ final class RatisGroup implements MemberChange.Group {
     private final GroupFiles files;
     private final GroupStatus status;
     private final MemberRequests requests;
+    private final @Nullable Following following;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused while the leader stays. */
@@ -92,7 +93,9 @@ final class RatisGroup implements MemberChange.Group {
             GroupRaft raft,
             GroupFiles files,
             GroupStatus status,
-            MemberRequests requests) {
+            MemberRequests requests,
+            @Nullable Following following) {
+        this.following = following;
         this.context = context;
         this.manifest = manifest;
         this.raft = raft;
@@ -109,6 +112,11 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
+    public Optional<Members> followed() throws InterruptedException {
+        return following == null ? Optional.empty() : following.followed();
+    }
+
+    @Override
     public boolean hasLeader() {
         return status.members().here().leader() != null;
     }
@@ -117,18 +125,19 @@ final class RatisGroup implements MemberChange.Group {
     public void check(RaftPeer joining) throws IOException {
         String silent = joining.getAddress();
         try {
-            requireCanJoin(joining, info(context, joining));
-            silent = joining.getDataStreamAddress();
+            requireCanJoin(joining, info(context.node(), context.settings().group(), joining));
+            silent = dataStreamAddress(context.node(), joining);
             probe(silent);
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
-            if (raft.isBeside()) {
+            if (raft.beside().isPresent()) {
                 // The node adds the file group to its server soon after it has become a member of the application's
-                // group.
+                // group, and knows that the file group exists.
+                PeerDiscovery.invite(context.node(), context.settings().group(), joining);
                 throw new IOException(
                         silent
-                                + ": it has no file group. It needs addGroupBeside, and must be a member of your own group first",
+                                + ": it has no file group. It needs the plugin with files beside your group, and must be a member of your own group first",
                         e);
             }
             throw new MemberChangeException(
@@ -144,6 +153,12 @@ final class RatisGroup implements MemberChange.Group {
         }
     }
 
+    /** Returns the named data stream address of {@code peer}, or else requests it. Blocks. */
+    static String dataStreamAddress(SharedParts node, RaftPeer peer) throws IOException {
+        String named = AddressBook.in(node.parameters()).addressOf(peer);
+        return named != null ? named : PeerDiscovery.requestAddress(node, peer);
+    }
+
     /** Returns if something listens at {@code address}. Sends nothing. */
     static void probe(String address) throws IOException {
         try (Socket socket = new Socket()) {
@@ -151,12 +166,11 @@ final class RatisGroup implements MemberChange.Group {
         }
     }
 
-    /** Requests the state of the group on one server, which need not be a member. Blocks. */
-    static GroupInfoReply info(GroupContext context, RaftPeer server) throws IOException {
+    /** Requests the state of a group on one server, which need not be a member. Blocks. */
+    static GroupInfoReply info(SharedParts node, RaftGroupId id, RaftPeer server) throws IOException {
         // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient raftClient = connect(context, List.of(server), null)) {
+        try (RaftClient raftClient = connect(node, id, List.of(server), null)) {
             GroupManagementApi groups = raftClient.getGroupManagementApi(server.getId());
-            RaftGroupId id = context.settings().group();
             // The server would log a stack trace for each request about a group that it lacks.
             if (!groups.list().getGroupIds().contains(id)) {
                 throw new GroupMismatchException(server.getId() + " does not serve " + id);
@@ -177,13 +191,7 @@ final class RatisGroup implements MemberChange.Group {
                             + ": correct the id or the address",
                     null);
         }
-        List<RaftPeerProto> others = info.getConf().stream()
-                .flatMap(configuration -> configuration.getPeersList().stream())
-                .filter(peer -> !peer.getId().toStringUtf8().equals(self))
-                .toList();
-        boolean leadsItself = others.isEmpty()
-                && info.getConf().stream().anyMatch(configuration -> configuration.getPeersCount() > 0);
-        if (leadsItself) {
+        if (Members.of(info).voters().equals(List.of(joining))) {
             throw rejected(
                     Kind.NOT_READY,
                     Code.NOT_A_MEMBER.problem(
@@ -347,7 +355,7 @@ final class RatisGroup implements MemberChange.Group {
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members =
                         present.all().stream().map(RaftPeer::getId).toList();
-                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties(context));
+                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties(context.node()));
             }
             throw e;
         }
@@ -371,24 +379,25 @@ final class RatisGroup implements MemberChange.Group {
                 .orElse(null);
         if (client == null || (leader != null && !leader.equals(client.getLeaderId()))) {
             close();
-            client = connect(context, present.voters(), leader);
+            client = connect(context.node(), context.settings().group(), present.voters(), leader);
         }
         return client;
     }
 
     /** Creates a client that does not retry. */
-    private static RaftClient connect(GroupContext context, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
+    static RaftClient connect(
+            SharedParts node, RaftGroupId group, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
         return RaftClient.newBuilder()
                 .setLeaderId(leader)
-                .setRaftGroup(RaftGroup.valueOf(context.settings().group(), servers))
-                .setProperties(properties(context))
-                .setParameters(context.node().parameters())
+                .setRaftGroup(RaftGroup.valueOf(group, servers))
+                .setProperties(properties(node))
+                .setParameters(node.parameters())
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build();
     }
 
-    private static RaftProperties properties(GroupContext context) {
-        RaftProperties properties = new RaftProperties(context.node().properties());
+    private static RaftProperties properties(SharedParts node) {
+        RaftProperties properties = new RaftProperties(node.properties());
         RaftClientConfigKeys.Rpc.setRequestTimeout(properties, REQUEST_TIMEOUT);
         return properties;
     }

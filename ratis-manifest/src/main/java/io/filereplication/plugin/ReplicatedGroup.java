@@ -37,6 +37,7 @@ import java.util.stream.Collectors;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +45,7 @@ import org.jspecify.annotations.Nullable;
  * One group on this node: its files, readiness, statistics, and the actions of operators. Usable until the group is removed or
  * the plugin is closed. Bandwidth limits apply to all groups together and are set at the plugin.
  *
- * <p>Thread-safe. Only {@link #endRound}, {@link #enableNewestFormat}, {@link #openControlSocket} and {@link #drain} block.
+ * <p>Thread-safe. Only {@link #awaitRemoved}, {@link #endRound}, {@link #enableNewestFormat}, {@link #openControlSocket} and {@link #drain} block.
  */
 public final class ReplicatedGroup {
     private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
@@ -254,6 +255,33 @@ public final class ReplicatedGroup {
     /** Begins a change that adds or removes a member and keeps every file safe. */
     public MemberChange changeMembers() {
         return parts.changeMembers();
+    }
+
+    /**
+     * Waits until {@code server} may be switched off: it has left the application's group, and the leader of the files confirms that it has
+     * left them too. Works on that server and on every other one. Changes nothing.
+     *
+     * @throws MemberChangeException of the kind {@code TIMED_OUT}, with the reason why the server must keep running
+     * @throws IllegalStateException unless the files are beside a group of the application
+     */
+    public void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
+        parts.following().orElseThrow(this::notBeside).awaitRemoved(Objects.requireNonNull(server, "server"), timeout);
+    }
+
+    /**
+     * Lets this process bootstrap the file group, although its server first started without peers. Call this on one voter, and only if
+     * the application's group has never had files: otherwise a second, empty group begins. Has no effect if this server knows of a
+     * file group. Never blocks.
+     *
+     * @throws IllegalStateException unless the files are beside a group of the application
+     */
+    public void allowBootstrap() {
+        parts.raft().beside().orElseThrow(this::notBeside).allowBootstrap();
+    }
+
+    private IllegalStateException notBeside() {
+        return new IllegalStateException(
+                "Group " + id + " is not beside a group of the application: use changeMembers()");
     }
 
     /**

@@ -411,8 +411,11 @@ final class SetupCheck {
             boolean isSelf = id.equals(server.getId());
             if (isSelf && files != null) {
                 checkService("Client", GrpcConfigKeys.Client.PORT_KEY, member.getClientAddress(), true, findings);
-                boolean needsAdmin = files.raft().isBeside(); // otherwise only for a change of members
+                boolean needsAdmin = files.raft().beside().isPresent(); // otherwise only for a change of members
                 checkService("Admin", GrpcConfigKeys.Admin.PORT_KEY, member.getAdminAddress(), needsAdmin, findings);
+            }
+            if (address == null && NodeChecks.isOnGrpc(properties, parameters)) {
+                continue; // the members request it, see PeerDiscovery
             }
             if (address == null && isSelf) {
                 findings.mistakes.add("Peer " + id + " has no data stream address in group " + group.getGroupId()

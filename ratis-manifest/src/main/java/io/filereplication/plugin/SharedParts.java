@@ -15,6 +15,8 @@ import io.filereplication.wire.ServerSessions;
 import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -22,6 +24,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.util.JavaUtils;
 
 /** The parts that all groups of a server share: settings, secrets, bandwidth, permits, and threads. Closed after the groups. */
 final class SharedParts implements AutoCloseable {
@@ -175,6 +179,14 @@ final class SharedParts implements AutoCloseable {
 
     PortProbes portProbes() {
         return portProbes;
+    }
+
+    /** Requests the data stream address of {@code peer} on a worker. */
+    CompletableFuture<String> requestAddress(RaftPeer peer) {
+        return CompletableFuture.supplyAsync(
+                () -> JavaUtils.callAsUnchecked(
+                        () -> PeerDiscovery.requestAddress(this, peer), CompletionException::new),
+                probeThreads::executeSoon);
     }
 
     StaleConnectionFix staleConnections() {

@@ -6,13 +6,16 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
+import io.filereplication.log.Reasons;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -43,6 +46,9 @@ public final class DataStreamTransport implements PeerTransport {
      * request reconnects, on the connection's own thread.
      */
     private static final String NO_RECONNECTS = "ExponentialBackoffRetry,1s,1s,0";
+
+    /** The request for an address has shorter timeouts of its own, but never ends if the server closes first. */
+    private static final long ADDRESS_TIMEOUT_SECONDS = 10;
 
     private final String name;
     private final RaftGroupId group;
@@ -106,22 +112,16 @@ public final class DataStreamTransport implements PeerTransport {
         return response;
     }
 
-    private DataStreamConnection connection(NodeId peer, Lane lane) throws FetchException {
+    private DataStreamConnection connection(NodeId peer, Lane lane) throws FetchException, InterruptedException {
         RaftPeer member = addresses.peer(peer);
         if (member == null) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE, "Peer " + peer + " is not a member of group " + group);
         }
-        String address = book.addressOf(member);
-        if (address == null) {
-            throw new FetchException(
-                    FetchException.Kind.UNREACHABLE,
-                    "Peer " + peer + " has no data stream address: pass a RaftPeer with setDataStreamAddress to"
-                            + " setDataStreamAddresses of the plugin's builder");
-        }
+        Route route = new Route(peer, lane);
+        String address = addressOf(member, route);
         RaftPeer target =
                 RaftPeer.newBuilder(member).setDataStreamAddress(address).build();
-        Route route = new Route(peer, lane);
         List<DataStreamConnection> outdated = new ArrayList<>();
         try {
             synchronized (connections) {
@@ -147,6 +147,24 @@ public final class DataStreamTransport implements PeerTransport {
             }
         } finally {
             outdated.forEach(DataStreamConnection::retire);
+        }
+    }
+
+    private String addressOf(RaftPeer member, Route route) throws FetchException, InterruptedException {
+        synchronized (connections) {
+            DataStreamConnection known = connections.get(route);
+            if (known != null && !known.isUsable()) {
+                book.forget(member);
+            }
+        }
+        try {
+            return book.resolve(member).get(ADDRESS_TIMEOUT_SECONDS, TimeUnit.SECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            throw new FetchException(
+                    FetchException.Kind.UNREACHABLE,
+                    "Peer " + member.getId() + " has no data stream address, and does not tell it: " + Reasons.ofRoot(e)
+                            + ". Start it with this release, or pass its address to setDataStreamAddresses of the plugin's builder",
+                    e);
         }
     }
 

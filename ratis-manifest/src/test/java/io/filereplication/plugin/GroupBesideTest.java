@@ -4,14 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.plugin.GroupBeside.Decision;
 import io.filereplication.plugin.GroupBeside.Reply;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** The members with which n1 starts the file group. {@code ExistingProgramIT} has real servers. */
 class GroupBesideTest {
@@ -79,6 +85,22 @@ class GroupBesideTest {
         assertThat(decide(bootstrapping, new Reply.Established(List.of(N2, N3))))
                 .isEqualTo(new Decision.Follow(List.of()));
         assertThat(decide(bootstrapping, new Reply.Established(List.of()))).isInstanceOf(Decision.Wait.class);
+    }
+
+    /** Later versions of Ratis would reject other members than those in a file of theirs (RATIS-2661). */
+    @Test
+    void aDirectoryWithoutALogKeepsItsVoteAndNoMembers(@TempDir Path raft) throws IOException {
+        RaftGroupId id = RaftGroupId.randomId();
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(properties, List.of(raft.toFile()));
+        Path current = Files.createDirectories(raft.resolve(id.getUuid() + "/current"));
+        Files.writeString(current.resolve("raft-meta"), "term=3\nvotedFor=n2\n");
+        Files.writeString(current.resolve("bootstrap-members"), "n1 n2");
+
+        GroupBeside.hideIfEmpty(id, properties);
+        GroupBeside.unhide(id, properties);
+
+        assertThat(current.toFile().list()).containsExactly("raft-meta");
     }
 
     /** Without them, Ratis would close the group while a leader that has long missed this node pauses between its retries. */

@@ -16,6 +16,7 @@ import java.util.BitSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
@@ -64,6 +65,13 @@ final class MemberChangeTest {
         boolean responds = true;
         /** True if the leader makes the change, and its reply is lost. */
         boolean losesAnswer;
+
+        Optional<Members> followed = Optional.empty();
+
+        @Override
+        public Optional<Members> followed() {
+            return followed;
+        }
 
         @Override
         public boolean hasLeader() {
@@ -484,6 +492,50 @@ final class MemberChangeTest {
         remove("d");
         assertThat(group.members.listeners()).isEmpty();
         assertThat(group.done).doesNotContain("end of round");
+    }
+
+    @Test
+    void onlyForceContradictsTheFollowedGroup() throws Exception {
+        group.followed = Optional.of(voters("a", "b").with(listener("d")));
+
+        assertThatThrownBy(() -> remove("b")).hasMessageContaining("would undo this change of b");
+        assertThatThrownBy(this::add).hasMessageContaining("would undo this change of d");
+        assertThat(group.done).isEmpty();
+
+        remove("c");
+        change().add(listener("d"), WAIT);
+        change().force().remove(RaftPeerId.valueOf("b"), WAIT);
+        assertThat(group.members.all()).containsExactly(peer("a"), peer("d"));
+    }
+
+    @Test
+    void aVoterThatBecomesAListenerDoesNotCountAsACopy() {
+        lacks("a");
+        lacks("b");
+
+        assertThatThrownBy(() -> change().follow(
+                                peer("c").getId(),
+                                members -> members.without(peer("c").getId()).with(listener("c")),
+                                WAIT))
+                .hasMessageContaining("but is on 0");
+    }
+
+    @Test
+    void aListenerThatStopsDuringTheWaitGetsNoVote() {
+        group.members = group.members.with(listener("d"));
+        lacks("a");
+        lacks("b");
+        pauses.add(() -> {
+            group.lacking.clear();
+            group.responds = false;
+        });
+
+        assertThatThrownBy(() -> change().follow(
+                                peer("d").getId(),
+                                members -> members.without(peer("d").getId()).with(peer("d")),
+                                WAIT))
+                .hasMessageContaining("d does not answer");
+        assertThat(group.members.listeners()).containsExactly(peer("d"));
     }
 
     @Test

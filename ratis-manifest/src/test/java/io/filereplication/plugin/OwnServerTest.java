@@ -202,16 +202,6 @@ class OwnServerTest {
         assertThat(start(ofTwo, ofTwo).getGroupIds()).containsExactly(group.getGroupId());
     }
 
-    @Test
-    void rejectsAServerWithoutADataStreamAddressInItsGroup() {
-        RaftPeer without = RaftPeer.newBuilder(self).setDataStreamAddress("").build();
-        RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), without, peer("n2"));
-
-        assertThatIllegalArgumentException()
-                .isThrownBy(() -> start(ofTwo, ofTwo))
-                .withMessageContaining("Peer n1 has no data stream address");
-    }
-
     /** Nobody fetches files from the only member. */
     @Test
     void aServerAloneInItsGroupNeedsNoDataStreamPort() throws Exception {

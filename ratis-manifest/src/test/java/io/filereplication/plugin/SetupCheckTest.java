@@ -273,8 +273,8 @@ class SetupCheckTest {
     @Test
     void namesAllMistakesAtOnce() {
         self = at(self, self.getAddress());
-        other = at(other, "");
-        assertRejected(server -> {}, "is its Raft address", "no data stream address of [n2]", "setDataStreamAddresses");
+        assertRejected(
+                server -> server.setParameters(new Parameters()), "is its Raft address", "setParameters(parameters)");
     }
 
     @Test
@@ -329,7 +329,7 @@ class SetupCheckTest {
     }
 
     @Test
-    void rejectsAnOlderGroupWithoutAddressesThatSwitchesThePluginOn() throws Exception {
+    void acceptsAnOlderGroupWithoutAddressesThatSwitchesThePluginOn() throws Exception {
         self = at(self, "");
         other = at(other, "");
         try (RaftServer stock = RaftServer.newBuilder()
@@ -341,9 +341,9 @@ class SetupCheckTest {
             stock.start();
         }
 
-        assertRejected(server -> {}, "Peer n1 has no data stream address", "setDataStreamAddresses");
-        stop();
-        assertRejected(server -> {}, "Peer n1 has no data stream address");
+        start();
+
+        assertThat(logged()).isEmpty();
     }
 
     private static final class WithHandler extends BaseStateMachine {
@@ -448,11 +448,11 @@ class SetupCheckTest {
         RaftServer server = start(builder -> builder.setGroup(null));
         assertThat(logged()).contains("registry is not in use");
 
-        RaftGroup added = RaftGroup.valueOf(GROUP, self, at(other, ""));
+        RaftGroup added = RaftGroup.valueOf(GROUP, self, at(other, self.getDataStreamAddress()));
         server.groupManagement(GroupManagementRequest.newAdd(
                 ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
 
-        await().atMost(Duration.ofMinutes(1)).until(() -> logged().contains("no data stream address of [n2]"));
+        await().atMost(Duration.ofMinutes(1)).until(() -> logged().contains("have the same data stream address"));
     }
 
     /** An application's own RPC type. */

@@ -1,0 +1,158 @@
+package io.filereplication.plugin;
+
+import io.filereplication.ids.RaftIds;
+import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.time.Deadline;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.GroupInfoReply;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks the newest committed configuration of a group that is not joint. A leader sends nothing to a member that it has removed, so this
+ * server's own configuration counts only while it follows a leader. Thread-safe.
+ */
+final class CommittedMembers {
+    private static final Logger LOG = LoggerFactory.getLogger(CommittedMembers.class);
+    private static final long MAX_LEADER_SILENCE_MILLIS = 3_000;
+    private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(3);
+    private static final Duration COMMIT_INTERVAL = Duration.ofMillis(100);
+
+    private final GroupContext context;
+    private final RaftGroupId group;
+    private final UnaryOperator<RaftPeer> where;
+    private volatile @Nullable Found found;
+    /** Looking it up blocks while the server adds the group, and the thread that adds it may read the status. */
+    private volatile RaftServer.@Nullable Division division;
+
+    /** {@code own} is this server's configuration at that time. */
+    private record Found(
+            Members members,
+            @Nullable RaftPeerId leader,
+            @Nullable RaftConfiguration own) {}
+
+    /** {@code where} returns a peer with the addresses that this node uses for it. */
+    CommittedMembers(GroupContext context, RaftGroupId group, UnaryOperator<RaftPeer> where) {
+        this.context = context;
+        this.group = group;
+        this.where = where;
+    }
+
+    /** The members that were found last, and until then those of this server's configuration. Never blocks. */
+    Members last() {
+        Found last = found;
+        return last == null ? Members.of(own()) : last.members();
+    }
+
+    /** Like {@link #last}, but shows a change as soon as this server's log has it. */
+    @SuppressWarnings("ReferenceEquality") // Each change makes a new object.
+    Members newest() {
+        Found last = found;
+        RaftConfiguration own = own();
+        return last == null || (own != null && own != last.own()) ? Members.of(own) : last.members();
+    }
+
+    private @Nullable RaftConfiguration own() {
+        RaftServer.Division served = division;
+        return served == null ? null : served.getRaftConf();
+    }
+
+    private RaftServer.@Nullable Division lookUp() {
+        RaftServer.Division served = context.server().division(group);
+        division = served;
+        return served;
+    }
+
+    /** Updates {@link #last}, without a request if possible. See {@link #request}. */
+    void refresh(Members others) throws InterruptedException {
+        RaftServer.Division served = lookUp();
+        RaftConfiguration own = own();
+        if (served != null && own != null && isSettled(served, own)) {
+            found = new Found(Members.of(own), served.getInfo().getLeaderId(), own);
+        } else {
+            var unused = request(others);
+        }
+    }
+
+    private static boolean isSettled(RaftServer.Division division, RaftConfiguration own) {
+        return division.getInfo().isAlive()
+                && GroupBeside.isCurrent(division, own)
+                && division.getRaftLog().getLastCommittedIndex() >= own.getLogEntryIndex()
+                && division.getInfo()
+                                .getRoleInfoProto()
+                                .getFollowerInfo()
+                                .getLeaderInfo()
+                                .getLastRpcElapsedTimeMs()
+                        < MAX_LEADER_SILENCE_MILLIS;
+    }
+
+    /**
+     * Requests the members from the group's leader. Returns nothing if no leader is found, or a change is under way. Blocks.
+     *
+     * @param others servers that may know the leader, if the members that this server knows are gone
+     */
+    Optional<Members> request(Members others) throws InterruptedException {
+        RaftServer.Division served = lookUp();
+        boolean leads =
+                served != null && served.getInfo().isAlive() && served.getInfo().isLeader();
+        RaftConfiguration own = own();
+        Found last = found;
+        List<RaftPeer> candidates = Stream.of(newest(), last(), others)
+                .flatMap(members -> members.voters().stream())
+                .distinct()
+                .sorted(Comparator.comparing(
+                        peer -> last == null || !peer.getId().equals(last.leader())))
+                .collect(Collectors.toCollection(ArrayList::new));
+        for (int i = 0; i < candidates.size(); i++) {
+            RaftPeer candidate = where.apply(candidates.get(i));
+            if (RaftIds.nodeId(candidate).equals(context.self()) && !leads) {
+                continue; // Ratis would log a stack trace if it has closed the group
+            }
+            try {
+                GroupInfoReply info = RatisGroup.info(context.node(), group, candidate);
+                Members members = Members.of(info);
+                if (!info.getRoleInfoProto().hasLeaderInfo()) {
+                    members.voters().stream()
+                            .filter(peer -> !candidates.contains(peer))
+                            .forEach(candidates::add);
+                } else if (info.getConf().orElseThrow().getOldPeersCount() == 0 && awaitCommit(candidate, info)) {
+                    found = new Found(members, candidate.getId(), own);
+                    return Optional.of(members);
+                }
+            } catch (IOException | RuntimeException e) {
+                LOG.debug("{}: {} does not report the members of {}", context.log(), candidate, group, e);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** The reply has no index for its configuration, so the leader must commit all entries that it had then, in the same term. */
+    private boolean awaitCommit(RaftPeer leader, GroupInfoReply first) throws IOException, InterruptedException {
+        long term = first.getRoleInfoProto().getLeaderInfo().getTerm();
+        long index = first.getLogInfoProto().getLastEntry().getIndex();
+        Deadline deadline = new Deadline(context.scheduler(), COMMIT_TIMEOUT);
+        GroupInfoReply info = first;
+        while (info.getRoleInfoProto().getLeaderInfo().getTerm() == term && !deadline.isOver()) {
+            if (info.getCommitInfos().stream().anyMatch(member -> member.getCommitIndex() >= index)) {
+                return true;
+            }
+            context.scheduler().sleep(COMMIT_INTERVAL);
+            info = RatisGroup.info(context.node(), group, leader);
+        }
+        return false;
+    }
+}

@@ -1,0 +1,241 @@
+package io.filereplication.plugin;
+
+import io.filereplication.NodeId;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Reasons;
+import io.filereplication.membership.LogIdentity;
+import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Compares the members of a file group with those of the application's group, and reports the difference. If the file group follows, its
+ * leader removes the difference, one {@link MemberChange} at a time. Each step is derived from the two configurations, so a new leader
+ * continues without any state. No step is forced.
+ *
+ * <p>Thread-safe. One worker polls, and waits in a step.
+ */
+final class Following {
+    private static final Logger LOG = LoggerFactory.getLogger(Following.class);
+    private static final Duration INTERVAL = Duration.ofSeconds(1);
+    /** Each attempt ends the round, which expires running puts. So a step waits for as long as it is wanted. */
+    private static final Duration STEP_TIMEOUT = Duration.ofDays(1);
+
+    private final GroupContext context;
+    private final boolean follows;
+    private final CommittedMembers application;
+    private final CommittedMembers files;
+    private final UnaryOperator<RaftPeer> where;
+    private final Supplier<MemberChange.Group> groups;
+    private final Function<NodeId, CompletableFuture<?>> handOver;
+    private final Scheduler time;
+    /** The reason why this leader makes no progress, or an empty string. */
+    private volatile String obstacle = "";
+    /** Only the worker uses this field. */
+    private volatile Optional<Problem> logged = Optional.empty();
+
+    /**
+     * @param where returns a peer with the addresses that this node uses for it
+     * @param handOver transfers the leadership of the file group
+     */
+    Following(
+            GroupContext context,
+            RaftGroupId ofApplication,
+            boolean follows,
+            UnaryOperator<RaftPeer> where,
+            Supplier<MemberChange.Group> groups,
+            Function<NodeId, CompletableFuture<?>> handOver) {
+        this.context = context;
+        this.follows = follows;
+        this.application = new CommittedMembers(context, ofApplication, where);
+        this.files = new CommittedMembers(context, context.settings().group(), where);
+        this.where = where;
+        this.groups = groups;
+        this.handOver = handOver;
+        this.time = context.newScheduler("following", 1);
+    }
+
+    /** Call this once. Never blocks. */
+    void start() {
+        time.executeSoon(this::poll);
+    }
+
+    /** The difference between the two groups. Reads only memory. */
+    Optional<Problem> problem() {
+        String detail = obstacle.isEmpty() ? "The leader of the files changes their members" : obstacle;
+        return difference(
+                application.newest(),
+                files.last(),
+                follows ? detail : "Change the members of the files (changeMembers)");
+    }
+
+    static Optional<Problem> difference(Members wanted, Members present, String wayOut) {
+        List<NodeId> missing = ids(wanted.lackingIn(present));
+        List<NodeId> keep = ids(present.notIn(wanted));
+        if (wanted.voters().isEmpty() || present.voters().isEmpty() || (missing.isEmpty() && keep.isEmpty())) {
+            return Optional.empty();
+        }
+        String sentence = "The files have other members than the application's group. "
+                + (keep.isEmpty() ? "" : "Do not switch off " + LogIdentity.names(keep) + " yet. ")
+                + (missing.isEmpty() ? "" : "The files lack " + LogIdentity.names(missing) + " in the same role. ");
+        return Optional.of(Code.MEMBERS_DIFFER
+                .problem(sentence + wayOut)
+                .with("keep", keep)
+                .with("missing", missing));
+    }
+
+    private static List<NodeId> ids(List<RaftPeer> peers) {
+        return peers.stream().map(RaftIds::nodeId).sorted().toList();
+    }
+
+    /** The members that the file group follows. Empty if it does not follow, or the application's leader does not reply. Blocks. */
+    Optional<Members> followed() throws InterruptedException {
+        return follows ? application.request(files.last()) : Optional.empty();
+    }
+
+    /** See {@link ReplicatedGroup#awaitRemoved}. */
+    void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
+        Deadline deadline = new Deadline(time, timeout);
+        while (true) {
+            application.refresh(files.last());
+            Optional<Members> present = files.request(application.newest());
+            String reason;
+            if (application.newest().find(server) != null) {
+                reason = "It is a member of the application's group: remove it there";
+            } else if (present.isEmpty()) {
+                reason = "No leader of the files confirms their members: start the servers that are down";
+            } else if (present.get().find(server) != null) {
+                reason = problem().map(Problem::sentence).orElse("It is a member of the files");
+            } else {
+                return;
+            }
+            if (deadline.isOver()) {
+                throw new MemberChangeException(Kind.TIMED_OUT, server + " must keep running. " + reason, null);
+            }
+            time.sleep(INTERVAL.dividedBy(3));
+        }
+    }
+
+    private void poll() {
+        try {
+            if (context.division() != null) {
+                refresh();
+                obstacle = follows && context.isLeader() && problem().isPresent() ? step() : "";
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            time.executeAfter(INTERVAL, this::poll);
+        }
+    }
+
+    private void refresh() throws InterruptedException {
+        application.refresh(files.last());
+        files.refresh(application.newest());
+        Optional<Problem> now = problem();
+        if (!now.equals(logged)) {
+            now.ifPresent(problem -> context.log().failure(LOG, "{}", problem));
+            logged = now;
+        }
+    }
+
+    /** Makes the next change. Returns the reasons why members cannot be changed, or an empty string. */
+    private String step() throws InterruptedException {
+        Members wanted = followed().orElse(null);
+        if (wanted == null) {
+            return "No leader of the application's group confirms its members: start the servers that are down";
+        }
+        List<String> reasons = new ArrayList<>();
+        try (MemberChange.Group group = groups.get()) {
+            Members present = group.members();
+            for (RaftPeer peer : plan(wanted, present, RaftIds.peerId(context.self()))) {
+                try {
+                    change(group, wanted, present, where.apply(peer));
+                    return "";
+                } catch (IOException | IllegalArgumentException | CompletionException e) {
+                    reasons.add("The files cannot follow for " + peer.getId() + ": " + Reasons.of(e));
+                }
+            }
+        } catch (CancellationException superseded) {
+            return "";
+        }
+        return String.join(". ", reasons);
+    }
+
+    /**
+     * Returns the members whose change may come next, in order. No voter goes while another one is missing. The leader goes last, because
+     * that costs an election.
+     */
+    static List<RaftPeer> plan(Members wanted, Members present, RaftPeerId leader) {
+        boolean lacksVoter = !present.voters().containsAll(wanted.voters());
+        return Stream.concat(wanted.lackingIn(present).stream(), present.notIn(wanted).stream())
+                .filter(peer -> !lacksVoter || !present.voters().contains(peer))
+                .sorted(Comparator.comparing(peer -> peer.getId().equals(leader)))
+                .toList();
+    }
+
+    /** Gives {@code peer} the role that it has in {@code wanted}, or removes it. */
+    private void change(MemberChange.Group group, Members wanted, Members present, RaftPeer peer)
+            throws IOException, InterruptedException {
+        boolean leaves = wanted.find(peer.getId()) == null;
+        if (!leaves && RaftIds.nodeId(peer).equals(context.self())) {
+            // Ratis would let a leader that becomes a listener go on leading.
+            RaftPeer successor = Collections.max(
+                    wanted.voters(),
+                    Comparator.comparing(voter ->
+                            Objects.requireNonNull(present.find(voter.getId())).getPriority()));
+            handOver.apply(RaftIds.nodeId(successor)).join();
+            return;
+        }
+        if (!leaves) {
+            group.check(peer); // so that a server that cannot join does not hold up the next one
+        }
+        new MemberChange(group, time)
+                .whileWaiting(reason -> onWaiting(wanted, present, "The change of " + peer.getId() + " is " + reason))
+                .follow(
+                        peer.getId(),
+                        members -> leaves
+                                ? members.without(peer.getId())
+                                : members.without(peer.getId()).withInPlace(peer),
+                        STEP_TIMEOUT);
+        context.log().info(LOG, "{} {}, as the application's group did", leaves ? "removed" : "added", peer.getId());
+    }
+
+    /** Ends the step if this node no longer leads, or if one of the groups has changed. */
+    private void onWaiting(Members wanted, Members present, String reason) {
+        obstacle = reason;
+        try {
+            refresh();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        if (!context.isLeader()
+                || !application.last().isSame(wanted)
+                || !files.last().isSame(present)) {
+            throw new CancellationException();
+        }
+    }
+}

@@ -1,0 +1,132 @@
+package io.filereplication.plugin;
+
+import io.filereplication.ids.RaftIds;
+import io.filereplication.stream.AddressBook;
+import java.io.IOException;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.api.GroupManagementApi;
+import org.apache.ratis.grpc.GrpcUtil;
+import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
+import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
+import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
+import org.apache.ratis.util.ProtoUtils;
+
+/**
+ * Both ends of two exchanges between servers that need not share a group yet. They use Ratis's administrative requests, because a server
+ * without the plugin replies to those without harm and without a stack trace.
+ *
+ * <ul>
+ *   <li>Ratis's group info describes the server as the group's configuration does. This interceptor adds the data stream address.
+ *   <li>A request for the list of groups has a group id that Ratis ignores. The id of a file group with all bits inverted invites the
+ *       server into that group.
+ * </ul>
+ */
+final class PeerDiscovery implements ServerInterceptor {
+    private final GroupTable groups;
+    private final AddressBook addresses;
+
+    PeerDiscovery(GroupTable groups, AddressBook addresses) {
+        this.groups = groups;
+        this.addresses = addresses;
+    }
+
+    /** Requests the data stream address of {@code peer} at its Raft address. Blocks. */
+    static String requestAddress(SharedParts node, RaftPeer peer) throws IOException {
+        IOException failure = new IOException("it serves no group");
+        try (RaftClient client = RatisGroup.connect(node, RaftGroupId.randomId(), List.of(peer), null)) {
+            GroupManagementApi server = client.getGroupManagementApi(peer.getId());
+            for (RaftGroupId group : server.list().getGroupIds()) {
+                try {
+                    RaftPeerProto self = server.info(group).getRoleInfoProto().getSelf();
+                    return reachable(self.getDataStreamAddress(), peer);
+                } catch (IOException | StatusRuntimeException e) {
+                    // Ratis closes a group that has removed the server, whose other groups go on.
+                    failure = new IOException(RatisGroup.rootCause(e), e);
+                }
+            }
+        } catch (StatusRuntimeException e) {
+            throw GrpcUtil.unwrapException(e);
+        }
+        throw failure;
+    }
+
+    /** A server that listens on all interfaces is reached at the host of its Raft address. */
+    static String reachable(String reported, RaftPeer peer) throws IOException {
+        if (reported.isEmpty()) {
+            throw new IOException("it runs without the plugin, or with release 0.4.0 or older");
+        }
+        String host = RaftIds.host(reported);
+        return host.matches("[\\[\\]0:.]*")
+                ? RaftIds.host(peer.getAddress()) + reported.substring(host.length())
+                : reported;
+    }
+
+    /** Tells {@code peer} that the file group exists, and is about to add it. Blocks. */
+    static void invite(SharedParts node, RaftGroupId group, RaftPeer peer) throws IOException {
+        try (RaftClient client = RatisGroup.connect(node, inverted(group), List.of(peer), null)) {
+            client.getGroupManagementApi(peer.getId()).list();
+        } catch (StatusRuntimeException e) {
+            throw GrpcUtil.unwrapException(e);
+        }
+    }
+
+    private static RaftGroupId inverted(RaftGroupId group) {
+        UUID id = group.getUuid();
+        return RaftGroupId.valueOf(new UUID(~id.getMostSignificantBits(), ~id.getLeastSignificantBits()));
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        if (!AdminProtocolServiceGrpc.SERVICE_NAME.equals(
+                call.getMethodDescriptor().getServiceName())) {
+            return handler.startCall(call, headers);
+        }
+        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
+            @Override
+            @SuppressWarnings("unchecked") // The reply keeps its type.
+            public void sendMessage(R reply) {
+                super.sendMessage(reply instanceof GroupInfoReplyProto info ? (R) withAddress(info) : reply);
+            }
+        };
+        return new SimpleForwardingServerCallListener<>(handler.startCall(replies, headers)) {
+            @Override
+            public void onMessage(Q request) {
+                if (request instanceof GroupListRequestProto list) {
+                    GroupParts invited = groups.find(inverted(
+                            ProtoUtils.toRaftGroupId(list.getRpcRequest().getRaftGroupId())));
+                    if (invited != null) {
+                        invited.raft().beside().ifPresent(GroupBeside::onInvited);
+                    }
+                }
+                super.onMessage(request);
+            }
+        };
+    }
+
+    private GroupInfoReplyProto withAddress(GroupInfoReplyProto info) {
+        RaftServer server = groups.server().get();
+        if (server == null || !info.getRole().hasSelf()) {
+            return info;
+        }
+        String named = addresses.addressOf(ProtoUtils.toRaftPeer(info.getRole().getSelf()));
+        String address = named != null ? named : server.getPeer().getDataStreamAddress();
+        GroupInfoReplyProto.Builder reply = info.toBuilder();
+        reply.getRoleBuilder().getSelfBuilder().setDataStreamAddress(Objects.requireNonNullElse(address, ""));
+        return reply.build();
+    }
+}

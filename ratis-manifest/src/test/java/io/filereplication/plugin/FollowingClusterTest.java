@@ -1,0 +1,343 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.Closeable;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** An operator changes only the members of the application's group. No peer has a data stream address, as after {@code ratis sh peer add}. */
+@Timeout(300)
+class FollowingClusterTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(25);
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private final List<Server> made = new ArrayList<>();
+    private final Server n1 = new Server("n1");
+    private final Server n2 = new Server("n2");
+    private final Server n3 = new Server("n3");
+    private boolean follows = true;
+
+    private final class Server {
+        final RaftPeer peer;
+        final int port = FreePorts.next();
+        FileReplicationServer server;
+        Closeable running = () -> {};
+
+        Server(String name) {
+            peer = RaftPeer.newBuilder()
+                    .setId(name)
+                    .setAddress("127.0.0.1:" + port)
+                    .build();
+            made.add(this);
+        }
+
+        RaftPeer listener() {
+            return RaftPeer.newBuilder(peer)
+                    .setStartupRole(RaftPeerRole.LISTENER)
+                    .build();
+        }
+
+        Path home() {
+            return directory.resolve(peer.getId().toString());
+        }
+
+        /** Each start has another data port. */
+        void start(RaftPeer... peers) throws Exception {
+            FileReplicationServer.Builder builder = FileReplicationServer.newBuilder()
+                    .setServerId(peer.getId())
+                    .setGroup(RaftGroup.valueOf(id, peers))
+                    .setProperties(properties())
+                    .setStateMachine(new BaseStateMachine())
+                    .setFiles(home(), FreePorts.next())
+                    .configurePlugin(plugin -> plugin.setSecrets(ClusterSecrets.of(
+                            "k1", "0123456789abcdefghijklmnopqrstuv".getBytes(StandardCharsets.US_ASCII))));
+            server = (follows ? builder : builder.followMembers(false)).build();
+            running = server::close;
+            server.start();
+        }
+
+        void startWithoutPlugin(RaftPeer... peers) throws IOException {
+            RaftServer stock = RaftServer.newBuilder()
+                    .setServerId(peer.getId())
+                    .setGroup(RaftGroup.valueOf(id, peers))
+                    .setProperties(properties())
+                    .setStateMachine(new BaseStateMachine())
+                    .build();
+            running = stock;
+            stock.start();
+        }
+
+        private RaftProperties properties() {
+            RaftProperties properties = new RaftProperties();
+            RaftServerConfigKeys.setStorageDir(
+                    properties, List.of(home().resolve("raft").toFile()));
+            GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
+            GrpcConfigKeys.Server.setPort(properties, port);
+            RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1, TimeUnit.SECONDS));
+            RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
+            RaftServerConfigKeys.Rpc.setSlownessTimeout(properties, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS));
+            RaftServerConfigKeys.LeaderElection.setMemberMajorityAdd(properties, true);
+            return properties;
+        }
+
+        void stop() throws IOException {
+            running.close();
+        }
+
+        ReplicatedGroup group() {
+            return server.group(id);
+        }
+
+        void put(String path) throws Exception {
+            await().atMost(TIMEOUT).until(() -> group().fullyCaughtUp());
+            group().files()
+                    .put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+        }
+
+        void awaitFile(String path) {
+            await().atMost(TIMEOUT)
+                    .until(() -> Files.exists(home().resolve("files").resolve(path)));
+        }
+
+        Optional<Problem> problem(Code code) {
+            return group().members().here().problemDetails().stream()
+                    .filter(problem -> problem.code() == code)
+                    .findAny();
+        }
+
+        Problem awaitProblem(Code code, String words) {
+            return await().atMost(TIMEOUT)
+                    .until(
+                            () -> problem(code)
+                                    .filter(problem -> problem.sentence().contains(words)),
+                            Optional::isPresent)
+                    .orElseThrow();
+        }
+
+        void awaitMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
+            await().atMost(TIMEOUT).untilAsserted(() -> {
+                assertThat(group().peers(RaftPeerRole.FOLLOWER)).hasSameElementsAs(voters);
+                assertThat(group().peers(RaftPeerRole.LISTENER)).containsExactlyElementsOf(listeners);
+                assertThat(problem(Code.MEMBERS_DIFFER)).isEmpty();
+            });
+        }
+    }
+
+    @AfterEach
+    void stop() throws IOException {
+        for (Server each : made) {
+            each.stop();
+        }
+    }
+
+    private void setVoters(Server... voters) throws IOException {
+        setMembers(Stream.of(voters).map(each -> each.peer).toList(), List.of());
+    }
+
+    private void setMembers(List<RaftPeer> voters, List<RaftPeer> listeners) throws IOException {
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(id, n1.peer, n2.peer))
+                .setProperties(new RaftProperties())
+                .setRetryPolicy(
+                        RetryPolicies.retryUpToMaximumCountWithFixedSleep(400, TimeDuration.ONE_SECOND.multiply(0.2)))
+                .build()) {
+            assertThat(client.admin().setConfiguration(voters, listeners).isSuccess())
+                    .isTrue();
+        }
+    }
+
+    /** No new voter has the files, and none knows an old one. */
+    @Test
+    void theFilesFollowAGroupThatMovesInOneChange() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        n2.start();
+        n3.start();
+
+        setVoters(n2, n3);
+        n1.group().awaitRemoved(n1.peer.getId(), TIMEOUT);
+        n1.stop();
+
+        n2.awaitFile("a");
+        n3.put("b");
+        n2.awaitFile("b");
+        n3.awaitMembers(List.of(n2.peer, n3.peer), List.of());
+        assertThatThrownBy(() -> n2.group().changeMembers().remove(n3.peer.getId(), TIMEOUT))
+                .isInstanceOfSatisfying(
+                        MemberChangeException.class, e -> assertThat(e.kind()).isEqualTo(Kind.INVALID))
+                .hasMessageContaining("setConfiguration");
+    }
+
+    @Test
+    void withoutFollowingTheMembersNameTheServerThatMustStayAndBeginNoSecondGroup() throws Exception {
+        follows = false;
+        n1.start(n1.peer);
+        n1.put("a");
+        n2.start();
+
+        setVoters(n2);
+
+        assertThat(n1.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1").facts())
+                .isEqualTo(Map.of("keep", "n1", "missing", "n2"));
+        assertThat(n1.server.plugin().prometheusMetrics()).containsPattern("members_differ\\{.*} 1");
+        assertThatThrownBy(() -> n1.group().awaitRemoved(n1.peer.getId(), Duration.ZERO))
+                .hasMessageContaining("n1 must keep running");
+        // The server remembers its first start, although it has peers now.
+        n2.stop();
+        n2.start(n2.peer);
+        n2.awaitProblem(Code.AWAITING_GROUP, "first started without peers");
+        assertThat(n2.group().fullyCaughtUp()).isFalse();
+
+        n1.group().changeMembers().add(n2.peer, TIMEOUT);
+        n2.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1");
+        n1.group().changeMembers().remove(n1.peer.getId(), TIMEOUT);
+        n2.group().awaitRemoved(n1.peer.getId(), TIMEOUT);
+        n2.awaitFile("a");
+    }
+
+    @Test
+    @Tag("slow")
+    void aServerThatStartedWithoutPeersBootstrapsWhenItIsAllowedTo() throws Exception {
+        n1.startWithoutPlugin(n1.peer);
+        n2.start();
+        setVoters(n2);
+        n2.awaitProblem(Code.AWAITING_GROUP, "allowBootstrap()");
+
+        n2.group().allowBootstrap();
+
+        n2.put("a");
+    }
+
+    @Test
+    @Tag("slow")
+    void noVoterGoesWhileAnotherHasNoPlugin() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        n2.startWithoutPlugin();
+        n3.start();
+
+        setVoters(n2, n3);
+
+        n3.awaitFile("a");
+        await().atMost(TIMEOUT)
+                .until(() -> Stream.of(n1, n3)
+                        .flatMap(each -> each.problem(Code.MEMBERS_DIFFER).stream())
+                        .anyMatch(problem -> problem.sentence().contains("needs the plugin")
+                                && problem.facts().equals(Map.of("keep", "n1", "missing", "n2"))));
+        n2.stop();
+        n2.start();
+        n3.group().awaitRemoved(n1.peer.getId(), TIMEOUT);
+        n2.awaitFile("a");
+    }
+
+    @Test
+    @Tag("slow")
+    void aServerStaysUntilItsSuccessorHasTheFiles() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        n2.start();
+        n2.group().pausePulling();
+
+        setVoters(n2);
+
+        await().atMost(TIMEOUT)
+                .until(() -> Stream.of(n1, n2)
+                        .flatMap(each -> each.problem(Code.MEMBERS_DIFFER).stream())
+                        .anyMatch(problem -> problem.sentence().contains("n1 is waiting for files")));
+        n2.group().resumePulling();
+        n1.group().awaitRemoved(n1.peer.getId(), TIMEOUT);
+        assertThat(n2.home().resolve("files/a")).exists();
+    }
+
+    @Test
+    @Tag("slow")
+    void theFilesFollowListenersAndChangesOfRoles() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        n2.start(n2.listener());
+
+        setMembers(List.of(n1.peer), List.of(n2.listener()));
+        n1.awaitMembers(List.of(n1.peer), List.of(n2.peer));
+        n2.awaitFile("a");
+
+        setVoters(n1, n2);
+        n1.awaitMembers(List.of(n1.peer, n2.peer), List.of());
+
+        // The leader of the files becomes a listener, while the other server leads the application's group.
+        Server leader = await().atMost(TIMEOUT)
+                .until(
+                        () -> Stream.of(n1, n2)
+                                .filter(each -> each.group().parts().context().isLeader())
+                                .findAny(),
+                        Optional::isPresent)
+                .orElseThrow();
+        Server other = leader == n1 ? n2 : n1;
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(id, n1.peer, n2.peer))
+                .setProperties(new RaftProperties())
+                .build()) {
+            await().atMost(TIMEOUT)
+                    .ignoreExceptions()
+                    .until(() -> client.admin()
+                            .transferLeadership(other.peer.getId(), 5_000)
+                            .isSuccess());
+        }
+        setMembers(List.of(other.peer), List.of(leader.listener()));
+        other.awaitMembers(List.of(other.peer), List.of(leader.peer));
+        other.put("b");
+        leader.awaitFile("b");
+    }
+
+    @Test
+    @Tag("slow")
+    void membersLearnTheNewDataPortOfAMemberThatRestarts() throws Exception {
+        n1.start(n1.peer, n2.peer);
+        n2.start(n1.peer, n2.peer);
+        n1.put("a");
+
+        n2.stop();
+        n2.start(n1.peer, n2.peer);
+
+        await().atMost(TIMEOUT).ignoreExceptionsInstanceOf(IOException.class).untilAsserted(() -> n1.put("b"));
+        n2.awaitFile("b");
+    }
+}
