@@ -287,7 +287,7 @@ public final class ReplicatedGroup {
     /**
      * Ends the current round of the manifest. Only for programs that change voters with Ratis's own {@code setConfiguration}, and not
      * with {@link #changeMembers}. Before they do, they wait until {@link #caughtUpIndex} has reached the returned index on more than
-     * half of the voters that stay. Blocks.
+     * half of the voters that stay. Blocks, also while a change that has expired is being repeated.
      *
      * @return a log index that this node has applied and that includes the end of the round
      */
